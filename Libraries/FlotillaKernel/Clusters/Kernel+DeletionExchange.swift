@@ -72,7 +72,7 @@ extension Kernel {
             if let server = serversByCluster[end.cluster] ?? stoppedServers[end.cluster] {
                 // The cluster lives, and the other node need not say this again.
                 if hasContinued(server, since: end) { confirmed.append(end.cluster) }
-                if doubts(server, end) { continue }
+                if doubts(server, end, from: peer) { continue }
                 // The other node may be to host a new member. It is asked to start one once its list shows that it has
                 // none. So the cluster is not excluded before that.
                 if hasContinued(server, since: end) { continue }
@@ -121,7 +121,7 @@ extension Kernel {
     /// is not that of another's, but they may have had the same terms. So a member of a cluster that has gone on alone
     /// campaigns in a later term first. If the cluster lives, its new leader proves that. If not, the other node tells
     /// of the end again, and is believed. While the nodes of too many voters are down, nobody can prove anything.
-    private func doubts(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) -> Bool {
+    private func doubts(_ server: HostedServer, _ end: PeerMessage.DeletedCluster, from peer: Peer) -> Bool {
         guard !server.core.isRemoved, server.core.hasBeenMember,
             server.core.logTerms.lastTerm.rawValue >= RaftServer.termsSkipped,
             server.core.endIndex != end.index || server.core.logTerms.term(at: end.index) != end.term
@@ -137,6 +137,9 @@ extension Kernel {
             server.doubtedEnd = nil
             return true
         }
+        // A voter that is stopped keeps a leader from being elected, too. A node that is only to get a member may have
+        // hosted the rival. If this cluster has ended, the nodes of its voters say so as well.
+        guard server.core.configuration.voters.contains(where: { $0.nodeID == peer.id }) else { return true }
         if server.isStopped { return false }
         // An end in a later term takes another election.
         let known = server.doubtedEnd.flatMap { $0.term >= end.term ? $0 : nil }
