@@ -97,7 +97,8 @@ extension NodeRuntime {
     /// Has the rights of an access file hold from now on.
     func enforce(_ file: AccessFile) {
         // Plain connections may do everything, so the file would be no obstacle while there are any.
-        kernel.setAccess(AccessRules(file: file, isEnforced: security?.mode == .require))
+        let isEnforced = security?.mode == .require
+        kernel.setAccess(AccessRules(file: file, isEnforced: isEnforced, bindIdentity: { $0.bound(to: $1) }))
         scheduleTurn()
     }
 

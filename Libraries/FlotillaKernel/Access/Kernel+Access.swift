@@ -94,6 +94,10 @@ extension Kernel {
         case .commands, .queries:
             var reader = WireReader(body)
             uid = try reader.identifier()
+        case .startSingleServer, .restoreServer, .restorePart, .restoreEntries:
+            // Their sender chooses the identities of a cluster and of its members. With those of another cluster, the new
+            // server would speak to that one's members as one of them.
+            return grants.refusal(of: right, to: nil)
         default:
             guard let request = try ClientRequest.decode(type, body: body) else { return nil }
             switch request.place {
@@ -106,6 +110,17 @@ extension Kernel {
         guard let name = cluster(of: .server(uid)) else { return nil }
         link.rights = (uid, grants.rights(to: name))
         return grants.refusal(of: right, to: name)
+    }
+
+    /// A request to start a cluster, with an identity that no cluster of another name has.
+    ///
+    /// Rights are given by names, but nodes know clusters by their identities. Whoever may start only some clusters could
+    /// otherwise draw the identity of another, and have its members told that they were removed.
+    func withOwnIdentity(_ request: ClientRequest.StartCluster, from link: Link) -> ClientRequest.StartCluster {
+        guard case .limitedClient = link.role, let access, request.cluster != .none else { return request }
+        var bound = request
+        bound.cluster = access.bindIdentity(request.cluster, request.name)
+        return bound
     }
 
     /// Notes what the access file does not allow.

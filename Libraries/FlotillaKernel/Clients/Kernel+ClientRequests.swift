@@ -9,7 +9,8 @@ extension Kernel {
         case .locate(let name, let waits, let timeout):
             locate(name, waits: waits, ticket(correlation, on: link, timeout: timeout))
         case .startCluster(let request):
-            start(request, ticket: ticket(correlation, on: link, timeout: request.timeoutMilliseconds))
+            let ticket = ticket(correlation, on: link, timeout: request.timeoutMilliseconds)
+            start(withOwnIdentity(request, from: link), ticket: ticket)
         case .listClusters(let name):
             respond(.clusters(clusters(after: name)), to: link, correlation: correlation)
         case .listNodes(let name): respond(.nodes(nodes(after: name)), to: link, correlation: correlation)

@@ -1,0 +1,33 @@
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaClient
+
+/// The identities of clusters that are started by clients with a right to some clusters only.
+@Suite(.timeLimit(.minutes(2))) struct BoundIdentityTests {
+    @Test func `a client can't give its cluster the identity of another, and may repeat its start`() async throws {
+        let stage = try CertificateStage()
+        try stage.write("node/n1")
+        try stage.put("client/team admin mine*\n", "access")
+        let node = try await SecureNode.start("n1", stage, access: "\(stage.path)/access")
+        let client = try await node.client(stage.certificate(of: "client/team"))
+        func start(_ name: String, as identity: ClusterID) async throws -> ClusterID {
+            let request = ClientRequest.StartCluster(
+                cluster: identity, name: try ClusterName(name), machine: "counter", machineConfiguration: ByteBuffer(),
+                nodes: [node.name], timeoutMilliseconds: 30_000)
+            let response = try await client.send(.startCluster(request), to: node.address, client.deadline(nil))
+            guard case .clusterStarted(let started) = response else { throw FlotillaError(.refused, "\(response)") }
+            return started.cluster
+        }
+        let drawn = ClusterID(high: 1, low: 2)
+        let first = try await start("mine1", as: drawn)
+        let again = try await start("mine1", as: drawn)
+        let second = try await start("mine2", as: drawn)
+        let third = try await start("mine3", as: first)
+        #expect(again == first)
+        #expect(Set([first, second, third]).count == 3)
+        await client.shutdown()
+        try await node.stop()
+    }
+}
