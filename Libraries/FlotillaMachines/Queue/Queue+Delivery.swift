@@ -2,7 +2,7 @@ import DequeModule
 import FlotillaMachine
 import FlotillaWire
 
-/// Messages are delivered to consumers, and delivered again if a consumer or a new leader asks for it.
+/// Delivers messages to consumers.
 extension Queue {
     /// Delivers ready messages to consumers that may hold more, round robin.
     mutating func deliverReady(at index: LogIndex, _ effects: inout Effects) {
@@ -36,15 +36,7 @@ extension Queue {
         entries[id].map { Delivery(id: id, count: $0.deliveries, body: $0.body) }
     }
 
-    /// Sends a consumer all messages that it holds again.
-    func redeliver(to session: SessionID, _ effects: inout Effects) -> Int {
-        guard let position = position(of: session) else { return 0 }
-        let deliveries = inOrderOfDelivery(consumers[position].held).compactMap { delivery($0) }
-        send(deliveries, to: session, &effects)
-        return deliveries.count
-    }
-
-    private func send(_ deliveries: [Delivery], to session: SessionID, _ effects: inout Effects) {
+    func send(_ deliveries: [Delivery], to session: SessionID, _ effects: inout Effects) {
         var rest = deliveries[...]
         while !rest.isEmpty {
             let part = Self.batch(of: rest)
