@@ -55,22 +55,27 @@ final class Petitioner: ClientConnectionOwner {
     }
 
     /// Has a server append a number to a list.
-    func append(_ element: UInt64, to server: ServerUID, on node: Int) -> UInt64 {
-        submit(to: server, on: node) { buffer, _ in AppendList.Command(key: 0, element: element).encode(into: &buffer) }
+    func append(
+        _ element: UInt64, to server: ServerUID, on node: Int, session: CommandPrefix.Session? = nil
+    ) -> UInt64 {
+        submit(to: server, on: node, session: session) { buffer, _ in
+            AppendList.Command(key: 0, element: element).encode(into: &buffer)
+        }
     }
 
     /// How many keys of a store it writes.
     static let keys = 12
 
     private func submit(
-        to server: ServerUID, on node: Int, _ encode: (inout ByteBuffer, UInt64) -> Void
+        to server: ServerUID, on node: Int, session: CommandPrefix.Session? = nil,
+        _ encode: (inout ByteBuffer, UInt64) -> Void
     ) -> UInt64 {
         send(to: node) { buffer, number in
             buffer.writeFrame(.commands) { buffer in
                 let start = buffer.writerIndex
                 CommandBatch.begin(target: server, into: &buffer)
                 CommandBatch.append(correlation: number, into: &buffer) {
-                    CommandPrefix(session: nil).encode(into: &$0)
+                    CommandPrefix(session: session).encode(into: &$0)
                     encode(&$0, number)
                 }
                 CommandBatch.setCount(1, from: start, in: &buffer)

@@ -29,6 +29,8 @@ package struct Trial: Equatable, Sendable {
         case stalledDisk = "the disk of a follower stands still, and then that of its leader"
         case lateFlush = "a member writes for seconds into segments what is overwritten meanwhile"
         case rivals = "members go on alone without knowing of each other, and one history is kept"
+        case handovers = "a machine has effects while its leader hands over, in vain and then with success"
+        case coveredRepair = "a segment is damaged of which a snapshot covers the beginning"
 
         /// What it is called in commands.
         package var name: String { "\(self)" }
@@ -75,7 +77,12 @@ package struct Trial: Equatable, Sendable {
         random = Randomness.of("trial of transfers", seed: seed)
         let forTransfers = draw(from: [.lostTransfer], perMille: 60, &random)
         random = Randomness.of("trial of rivals", seed: seed)
-        return forDisks + forOperators + forLocks + forTransfers + draw(from: [.rivals], perMille: 80, &random)
+        let forRivals = draw(from: [.rivals], perMille: 80, &random)
+        random = Randomness.of("trial of handovers", seed: seed)
+        let forHandovers = draw(from: [.handovers], perMille: 60, &random)
+        random = Randomness.of("trial of repairs", seed: seed)
+        let forRepairs = draw(from: [.coveredRepair], perMille: 40, &random)
+        return forHandovers + forRepairs + forDisks + forOperators + forLocks + forTransfers + forRivals
     }
 
     private static func draw(from kinds: [Kind], perMille: Int, _ random: inout Randomness) -> [Trial] {

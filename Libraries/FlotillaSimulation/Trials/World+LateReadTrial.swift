@@ -61,9 +61,7 @@ extension World {
     /// Gives a leader without followers as much as fills its log files.
     ///
     /// - Returns: whether all of it is in segments.
-    private func hasUncommittedInSegments(
-        _ cluster: ClusterID, on host: Int, _ petitioner: Petitioner
-    ) -> Bool {
+    func hasUncommittedInSegments(_ cluster: ClusterID, on host: Int, _ petitioner: Petitioner) -> Bool {
         guard let server = servers(of: cluster).first(where: { $0.host == host })?.server else { return false }
         for _ in 0..<2 * plan.options.walFileBytes / Petitioner.longBytes {
             _ = petitioner.write(to: server, on: host)

@@ -35,7 +35,8 @@ extension World {
         return true
     }
 
-    private func transfer(_ cluster: ClusterID, to host: Int) {
+    /// Has the leader begin to hand over to a member, without a client.
+    func transfer(_ cluster: ClusterID, to host: Int) {
         guard let leader = leader(of: cluster), let process = computers[leader.host].serving,
             let member = leader.server.core.configuration.members.first(where: { $0.id.node == computers[host].name })
         else { return }

@@ -3,7 +3,7 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// A repair that can't go on for a while.
+/// Repairs of segments that faults seldom lead to.
 extension World {
     /// Three members: one has a damaged entry, one was brought up by a snapshot and so lacks it, and the third is down. The two
     /// must serve, and the one that can't be made whole yet must not keep its log for that.
@@ -45,6 +45,47 @@ extension World {
         computers[whole].restorePower()
         guard delete(request.cluster, petitioner) else { return false }
         computers[hurt].isDamaged = false
+        return true
+    }
+
+    /// A leader without followers writes committed entries and later ones into one segment, and takes a snapshot. So the
+    /// snapshot covers the beginning of the segment, and a repair keeps only the live entries of that part. The member must
+    /// still read the rest of its log from the repaired segment.
+    func tryCoveredRepair(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let (one, two, three) = (nodes[0], nodes[1], nodes[2])
+        let request = startRequest(&random, machine: "kv", on: [one, two, three])
+        // The first entry of a term is not live, so a gap follows the values.
+        guard start(request, by: petitioner, at: two), lead(request.cluster, two),
+            write(random.number(1...4), to: request.cluster, from: petitioner), lead(request.cluster, one)
+        else { return false }
+        cut(one, from: [two, three])
+        cut(two, from: [three])
+        if hasUncommittedInSegments(request.cluster, on: one, petitioner) {
+            takeSnapshots(of: request.cluster, on: [one], petitioner)
+        }
+        // With the longest log, it leads again and commits all of it.
+        join(one, with: [two, three])
+        let takes = write(Petitioner.keys, to: request.cluster, from: petitioner)
+        join(two, with: [three])
+        guard takes, areWhole(request.cluster, petitioner) else { return false }
+        guard let server = servers(of: request.cluster).first(where: { $0.host == one })?.server,
+            let floor = server.storage.floor?.index, let segment = server.storage.segments.lookUp(floor.next),
+            segment.first < floor
+        else { return true }
+        report.count("damaged segments that a snapshot covers in part")
+        let computer = computers[one]
+        let directory = SegmentFormat.directory(of: server.uid, in: "/data/servers")
+        computer.kill("killed")
+        computer.isDamaged = true
+        computer.disk.flipBit(
+            "\(directory)/\(SegmentFormat.fileName(segment.number))",
+            offset: SegmentFormat.entriesOffset + random.number(segment.entryBytes / 2...segment.entryBytes - 1), bit: 0
+        )
+        computer.startSoon(after: random.time(0...500_000_000))
+        guard reached("start n\(one + 1)", advance(for: Self.healLimit) { self.allNodesServe }),
+            areWhole(request.cluster, petitioner), delete(request.cluster, petitioner)
+        else { return false }
+        computer.isDamaged = false
         return true
     }
 

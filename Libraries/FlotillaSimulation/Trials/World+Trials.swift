@@ -51,6 +51,8 @@ extension World {
         case .stalledDisk: tryStalledDisk(nodes, petitioner, &random)
         case .lateFlush: tryLateFlush(nodes, petitioner, &random)
         case .rivals: tryRivals(nodes, petitioner, &random)
+        case .handovers: tryHandovers(nodes, petitioner, &random)
+        case .coveredRepair: tryCoveredRepair(nodes, petitioner, &random)
         }
     }
 

@@ -1,0 +1,59 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaMachine
+import FlotillaStorage
+import FlotillaWire
+
+/// A leader appends nothing while it hands over, but it still applies entries, and their effects want entries appended.
+extension World {
+    /// The machine of a list appends commands during a handover that fails. A session that it monitors ends during one that
+    /// succeeds. After each, the machine must hear of all that it waits for.
+    func tryHandovers(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let (one, two, three) = (nodes[0], nodes[1], nodes[2])
+        let request = startRequest(&random, machine: "list", on: [one, two, three])
+        let cluster = request.cluster
+        guard start(request, by: petitioner, at: one), lead(cluster, one), let server = leader(of: cluster)?.server
+        else { return false }
+        cut(two, from: [one, three])
+        handOver(server, to: two) {
+            // The machine appends a command of its own for each of these numbers.
+            for element in 1...random.number(1...4) {
+                _ = petitioner.append(4 * UInt64(element), to: server.uid, on: one)
+            }
+        }
+        wait(random.time(1_000_000_000...3_000_000_000))
+        join(two, with: [one, three])
+        guard isToldEverything(cluster), lead(cluster, one) else { return false }
+        guard let session = monitoredSession(of: server, on: one, petitioner) else { return true }
+        handOver(server, to: three) { _ = petitioner.ask(.endSessions(server.uid, [session]), of: one) }
+        wait(random.time(1_000_000_000...3_000_000_000))
+        return isToldEverything(cluster)
+    }
+
+    /// Sends a leader something, and has it begin a handover as soon as that is in its log.
+    private func handOver(_ leader: HostedServer, to host: Int, after send: () -> Void) {
+        let last = leader.core.lastIndex
+        send()
+        _ = advance(for: 1_000_000_000, every: 0) { leader.core.lastIndex > last }
+        transfer(leader.creation.clusterID, to: host)
+    }
+
+    /// Opens a session and has it append a number, for which the machine monitors it.
+    ///
+    /// - Returns: `nil` if the server has lost its leadership meanwhile.
+    private func monitoredSession(of leader: HostedServer, on host: Int, _ petitioner: Petitioner) -> UInt64? {
+        let asked = petitioner.ask(.openSession(leader.uid, home: nil, timeoutMilliseconds: 3_000), of: host)
+        _ = advance(for: 3_000_000_000) { petitioner.response(asked) != nil }
+        guard case .sessionOpened(let opened)? = petitioner.response(asked) else { return nil }
+        let first = CommandPrefix.Session(id: opened.id, serial: 1, lowestOpenSerial: 1)
+        let sent = petitioner.append(1, to: leader.uid, on: host, session: first)
+        return advance(for: 3_000_000_000) { petitioner.answer(sent) != nil } ? opened.id : nil
+    }
+
+    private func isToldEverything(_ cluster: ClusterID) -> Bool {
+        let isTold = advance(for: Self.healLimit) { [self] in
+            leader(of: cluster).map { $0.server.core.readyToServe && waitsForNothing($0.server.machine) } ?? false
+        }
+        return reached("tell the machine what it waits for: \(state(of: cluster))", isTold)
+    }
+}
