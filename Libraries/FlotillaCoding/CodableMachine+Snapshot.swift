@@ -7,7 +7,7 @@ extension CodableMachine {
     public func snapshot() -> StateSnapshot? {
         StateSnapshot(from: SnapshotProgress.state(self)) { progress throws in
             if case .state(let state) = progress {
-                let bytes = try CodedValue.write(state) { $0 }
+                let bytes = try CodedValue.write(state) { [UInt8]($0) }
                 // The log is cut behind a snapshot: one that can't be read would cost everything.
                 _ = try CodedValue.read(Self.self, from: bytes)
                 progress = .bytes(bytes, written: 0)

@@ -25,12 +25,15 @@ struct FieldPlaces {
 
     /// The names of those fields that the type may have, in order.
     func names<Key: CodingKey>(in source: ValueSource) -> [Key] {
-        var names: [Key] = []
-        for index in 0..<count {
-            let name = String(decoding: source.name(at: place(index)), as: UTF8.self)
-            if let key = Key(stringValue: name) { names.append(key) }
+        // An array of a generic type that grows looks up its own type several times.
+        [Key](unsafeUninitializedCapacity: count) { names, found in
+            for index in 0..<count {
+                let name = String(decoding: source.name(at: place(index)), as: UTF8.self)
+                guard let key = Key(stringValue: name) else { continue }
+                names.initializeElement(at: found, to: key)
+                found += 1
+            }
         }
-        return names
     }
 
     /// Where the value of a field starts; `nil` when there is no such field. Whoever asks for one knows it: it counts as read.
@@ -40,8 +43,13 @@ struct FieldPlaces {
             guard let index = index(of: name, in: source) else { return nil }
             let place = place(index)
             source.mark(place)
-            return source.endOfName(at: place)
+            return place + Self.headBytes(ofName: name.count) + name.count
         }
+    }
+
+    /// How many bytes stand before a name of this length.
+    private static func headBytes(ofName count: Int) -> Int {
+        count < 24 ? 1 : count < 1 << 8 ? 2 : count < 1 << 16 ? 3 : 5
     }
 
     private func place(_ index: Int) -> Int { far?.places[index] ?? start + Int(near[index]) }
@@ -87,18 +95,14 @@ final class FarPlaces {
 
 extension ValueSource {
     /// The name of the field that begins there.
+    @inline(__always)
     func name(at place: Int) -> UnsafeBufferPointer<UInt8> {
         // Whoever has kept a container for longer than its value is read finds none.
         (try? content(of: .text, at: place)) ?? UnsafeBufferPointer(start: nil, count: 0)
     }
 
-    /// Where the value of the field starts whose name is there.
-    func endOfName(at place: Int) -> Int {
-        let count = name(at: place).count
-        return place + count + (count < 24 ? 1 : count < 1 << 8 ? 2 : count < 1 << 16 ? 3 : 5)
-    }
-
     /// Negative, zero or positive as a name comes before that of a field, is the same, or comes after it.
+    @inline(__always)
     func compare(_ name: UnsafeBufferPointer<UInt8>, toNameAt place: Int) -> Int {
         let other = self.name(at: place)
         guard name.count == other.count else { return name.count - other.count }

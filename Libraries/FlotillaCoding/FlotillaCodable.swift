@@ -49,18 +49,23 @@ extension FlotillaCodable {
 enum CodedValue {
     /// The tag 55799, by which CBOR tells that it is such (RFC 8949, section 3.4.6). No codec written by hand for Flotilla
     /// is likely to begin so, and so neither reads what the other has written.
+    private static let tag: UInt64 = 55_799
+    /// The bytes of the tag.
     static let mark: [UInt8] = [0xd9, 0xd9, 0xf7]
 
     /// Writes a value, and shows its bytes.
-    static func write<Outcome>(_ value: some Encodable, _ show: ([UInt8]) -> Outcome) throws -> Outcome {
+    @inline(__always)
+    static func write<Outcome>(
+        _ value: some Encodable, _ show: (UnsafeRawBufferPointer) -> Outcome
+    ) throws -> Outcome {
         var writer = ValueWriter.take()
         defer {
             // A type that has kept its encoder may still write to it.
             if isKnownUniquelyReferenced(&writer) { writer.giveBack() }
         }
-        writer.bytes += mark
+        writer.bytes.append(.tag, tag)
         try writer.append(value, depth: 0)
-        return show(writer.bytes)
+        return show(UnsafeRawBufferPointer(writer.bytes.values))
     }
 
     /// Takes a value, and leaves what is behind it.

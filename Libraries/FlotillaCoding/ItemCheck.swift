@@ -61,15 +61,20 @@ struct ItemCheck {
     /// A length or a count that the bytes that are left can hold.
     ///
     /// - Parameter size: how many bytes each takes at least.
+    @inline(__always)
     private func length(_ number: UInt64, of size: Int, from position: Int) throws(WireError) -> Int {
         let left = bytes.count - position
-        guard number <= UInt64(left / size) else {
-            throw WireError(.truncated, "a length of \(number) where \(left) bytes are left")
-        }
+        guard number <= UInt64(left / size) else { throw tooLong(number, left: left) }
         return Int(number)
     }
 
+    @inline(never)
+    private func tooLong(_ length: UInt64, left: Int) -> WireError {
+        WireError(.truncated, "a length of \(length) where \(left) bytes are left")
+    }
+
     /// Takes the first byte of an item, and the number that belongs to it.
+    @inline(__always)
     private func head(_ position: inout Int) throws(WireError) -> (kind: ItemKind, number: UInt64) {
         guard position < bytes.count else { throw WireError(.truncated, "a value ends too early") }
         let first = bytes[position]
@@ -79,6 +84,12 @@ struct ItemCheck {
             guard kind != .simple || (ItemKind.no...ItemKind.null).contains(first) else { throw unknown(first) }
             return (kind, UInt64(low))
         }
+        return (kind, try number(after: first, &position))
+    }
+
+    /// Takes the number that follows the first byte of an item.
+    private func number(after first: UInt8, _ position: inout Int) throws(WireError) -> UInt64 {
+        let (kind, low) = (ItemKind(of: first), first & 31)
         guard ItemKind.numberFollows.contains(low) else { throw unknown(first) }
         let size = 1 << Int(low - 24)
         guard bytes.count - position >= size else { throw WireError(.truncated, "a value ends too early") }
@@ -87,13 +98,13 @@ struct ItemCheck {
         guard kind == .simple else {
             let least: UInt64 = size == 1 ? 24 : 1 << UInt64(4 * size)
             guard number >= least else { throw WireError(.malformed, "\(number) takes more bytes than it needs") }
-            return (kind, number)
+            return number
         }
         guard first >= ItemKind.half else { throw unknown(first) }
         guard ShortestFloat.number(first, number) != nil else {
             throw WireError(.malformed, "a number with a fraction takes more bytes than it needs")
         }
-        return (kind, number)
+        return number
     }
 
     private func unknown(_ first: UInt8) -> WireError {

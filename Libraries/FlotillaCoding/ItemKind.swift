@@ -11,6 +11,7 @@ enum ItemKind: UInt8 {
     case simple = 7
 
     /// The kind of the item that begins with a byte.
+    @inline(__always)
     init(of first: UInt8) {
         // Three bits have no other value.
         self = ItemKind(rawValue: first >> 5) ?? .simple
@@ -31,17 +32,14 @@ enum ItemKind: UInt8 {
     static let double: UInt8 = 0xfb
 }
 
-extension [UInt8] {
+extension ScratchList<UInt8> {
     /// Appends the first byte of an item and its number, in as few bytes as it takes.
+    @inline(__always)
     mutating func append(_ kind: ItemKind, _ number: UInt64) {
         let kind = kind.rawValue << 5
-        switch number {
-        case 0..<24: append(kind | UInt8(truncatingIfNeeded: number))
-        case 24..<(1 << 8): append(kind | 24, number, size: 1)
-        case (1 << 8)..<(1 << 16): append(kind | 25, number, size: 2)
-        case (1 << 16)..<(1 << 32): append(kind | 26, number, size: 4)
-        default: append(kind | 27, number, size: 8)
-        }
+        guard number >= 24 else { return append(kind | UInt8(truncatingIfNeeded: number)) }
+        let power: UInt8 = number < 1 << 8 ? 0 : number < 1 << 16 ? 1 : number < 1 << 32 ? 2 : 3
+        append(kind | (24 + power), number, size: 1 << Int(power))
     }
 
     /// Appends a byte and the last bytes of a number, the highest first.

@@ -2,7 +2,7 @@
 /// though they are equal: a machine that divides by them must come to the same after a restart.
 enum ShortestFloat {
     /// Appends a number.
-    static func append(_ number: Double, to bytes: inout [UInt8]) {
+    static func append(_ number: Double, to bytes: inout ScratchList<UInt8>) {
         guard let single = single(of: number) else {
             return bytes.append(ItemKind.double, number.bitPattern, size: 8)
         }

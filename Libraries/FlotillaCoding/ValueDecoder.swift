@@ -29,6 +29,7 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
 
     func decodeNil(forKey key: Key) throws -> Bool { source.isNull(at: try place(of: key)) }
 
+    @inline(__always)
     func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {
         let place = try place(of: key)
         do { return try source.value(type, at: place) } catch { throw error.inside(key) }
@@ -36,7 +37,9 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
 
     func nestedContainer<Inner: CodingKey>(
         keyedBy type: Inner.Type, forKey key: Key
-    ) throws -> KeyedDecodingContainer<Inner> { try superDecoder(forKey: key).container(keyedBy: type) }
+    ) throws -> KeyedDecodingContainer<Inner> {
+        try ValueDecoder(source: source, start: try place(of: key)).container(keyedBy: type)
+    }
 
     func nestedUnkeyedContainer(forKey key: Key) throws -> any UnkeyedDecodingContainer {
         try superDecoder(forKey: key).unkeyedContainer()
@@ -52,10 +55,13 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
     }
 
     private func place(of key: Key) throws -> Int {
-        guard let place = fields.value(of: key.stringValue, in: source) else {
-            throw DecodingError.keyNotFound(key, .init(codingPath: [], debugDescription: "no such field"))
-        }
+        guard let place = fields.value(of: key.stringValue, in: source) else { throw missing(key) }
         return place
+    }
+
+    @inline(never)
+    private func missing(_ key: Key) -> any Error {
+        DecodingError.keyNotFound(key, .init(codingPath: [], debugDescription: "no such field"))
     }
 }
 

@@ -34,6 +34,7 @@ struct FieldsEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
 
     var codingPath: [any CodingKey] { [] }
 
+    @inline(__always)
     mutating func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
         let start = begin(key)
         try writer.append(value, depth: depth)

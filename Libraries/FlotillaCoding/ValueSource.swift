@@ -39,6 +39,7 @@ final class ValueSource {
     // MARK: Items
 
     /// Takes the first byte of an item, and the number that belongs to it.
+    @inline(__always)
     func head(_ position: inout Int) throws -> (kind: ItemKind, number: UInt64) {
         guard position < bytes.count else { throw mismatch("nothing is left") }
         let first = bytes[position]
@@ -70,10 +71,11 @@ final class ValueSource {
     func isNull(at position: Int) -> Bool { position < bytes.count && bytes[position] == ItemKind.null }
 
     /// The bytes of a text or of bytes.
+    @inline(__always)
     func content(of expected: ItemKind, at start: Int) throws -> UnsafeBufferPointer<UInt8> {
         var position = start
         let (kind, count) = try head(&position)
-        guard kind == expected else { throw mismatch("\(expected) expected, \(kind) found") }
+        guard kind == expected else { throw mismatch(expected, found: kind) }
         return UnsafeRawBufferPointer(rebasing: bytes[position..<position + Int(count)]).assumingMemoryBound(
             to: UInt8.self)
     }
@@ -149,7 +151,15 @@ final class ValueSource {
         return float
     }
 
-    func mismatch(_ message: String) -> DecodingError {
-        .dataCorrupted(DecodingError.Context(codingPath: [], debugDescription: message))
+    // Errors are made in functions of their own. Otherwise each call would make room for them on the stack.
+
+    @inline(never)
+    private func mismatch(_ expected: ItemKind, found: ItemKind) -> any Error {
+        mismatch("\(expected) expected, \(found) found")
+    }
+
+    @inline(never)
+    func mismatch(_ message: String) -> any Error {
+        DecodingError.dataCorrupted(DecodingError.Context(codingPath: [], debugDescription: message))
     }
 }

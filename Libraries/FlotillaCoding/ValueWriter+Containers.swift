@@ -56,7 +56,7 @@ extension ValueWriter {
     /// Appends numbers that come as bytes. They stay bytes where nothing else is in their list.
     func append(raw data: some Sequence<UInt8>, to place: Int) {
         let start = bytes.count
-        bytes.append(contentsOf: data)
+        bytes.append(sequence: data)
         let isOfBytes = containers[place].count == 0 || containers[place].isOfBytes
         add(Element(start: start, end: bytes.count, isRaw: true), to: place)
         containers[place].count += bytes.count - start - 1

@@ -9,7 +9,7 @@ extension ValueWriter {
             order.append(next)
             next = elements[next].next
         }
-        if container.kind.isSorted { sort(from: base) }
+        if container.kind.isSorted, order.count - base > 1 { sort(from: base) }
         switch container.kind {
         case .value: break
         case .nothing, .map: ordered.append(.map, UInt64(container.count))
@@ -24,7 +24,7 @@ extension ValueWriter {
             }
             if element.inner != OpenContainer.none { writeInOrder(element.inner) }
         }
-        while order.count > base { order.removeLast() }
+        order.remove(from: base)
     }
 
     private func sort(from base: Int) {
@@ -33,10 +33,8 @@ extension ValueWriter {
         }
         // Most types have few fields.
         guard order.count - base > 16 else { return sortFew(from: base) }
-        order.withUnsafeMutableBufferPointer { order in
-            var unsorted = UnsafeMutableBufferPointer(rebasing: order[base...])
-            unsorted.sort(by: precedes)
-        }
+        var unsorted = UnsafeMutableBufferPointer(rebasing: order.values[base...])
+        unsorted.sort(by: precedes)
     }
 
     private func sortFew(from base: Int) {
@@ -59,9 +57,8 @@ extension ValueWriter {
     }
 
     private func beginning(of element: Element) -> UInt64 {
-        var beginning: UInt64 = 0
-        let end = min(element.start + 8, element.end)
-        for position in element.start..<end { beginning = beginning << 8 | UInt64(bytes[position]) }
-        return beginning << UInt64(8 * (8 - (end - element.start)))
+        let all = UnsafeRawBufferPointer(bytes[element.start..<element.end])
+        guard all.count < 8 else { return all.number(at: 0, size: 8) }
+        return all.reduce(0) { $0 << 8 | UInt64($1) } << UInt64(8 * (8 - all.count))
     }
 }

@@ -14,14 +14,14 @@ final class ValueWriter: @unchecked Sendable {
     static let tooDeep = "is nested in more than \(depthMax) levels"
 
     /// What is written: whole values, and those fields and elements whose containers are open.
-    var bytes: [UInt8] = []
+    var bytes = ScratchList<UInt8>()
     /// The containers that are open, those of the outermost value first.
-    var containers: [OpenContainer] = []
-    var elements: [Element] = []
+    var containers = ScratchList<OpenContainer>()
+    var elements = ScratchList<Element>()
     /// Elements in the order in which they are to stand.
-    var order: [Int] = []
+    var order = ScratchList<Int>()
     /// Containers that are in order, until they take the place of what was appended.
-    var ordered: [UInt8] = []
+    var ordered = ScratchList<UInt8>()
     /// Why the value can't be written, where nothing can be thrown.
     var failure: String?
 
@@ -43,10 +43,10 @@ final class ValueWriter: @unchecked Sendable {
 
     /// Says that nobody uses the writer any more.
     func giveBack() {
-        guard max(bytes.capacity, ordered.capacity) <= Self.spareBytesMax,
-            elements.capacity * MemoryLayout<Element>.stride <= Self.spareBytesMax
-        else { return }
-        bytes.removeAll(keepingCapacity: true)
+        guard max(bytes.reservedBytes, ordered.reservedBytes, elements.reservedBytes) <= Self.spareBytesMax else {
+            return
+        }
+        bytes.remove(from: 0)
         _ = Self.spare.withLockIfAvailable { $0 = self }
     }
 
@@ -87,28 +87,34 @@ final class ValueWriter: @unchecked Sendable {
         let (start, place, firstElement) = (bytes.count, containers.count, elements.count)
         containers.append(OpenContainer(type: Value.self))
         defer {
-            while containers.count > place { containers.removeLast() }
-            while elements.count > firstElement { elements.removeLast() }
+            containers.remove(from: place)
+            elements.remove(from: firstElement)
         }
         do {
             try value.encode(to: ValueEncoder(writer: self, place: place, depth: depth))
             if let failure { throw UnwritableValue(reason: "\(Value.self) \(failure)") }
         } catch {
             // Whoever encodes it may have something else to write in its place.
-            bytes.removeSubrange(start...)
+            bytes.remove(from: start)
             failure = nil
             throw error
         }
         // A single value stands where it belongs.
         guard containers[place].kind != .value else { return }
         writeInOrder(place)
-        bytes.replaceSubrange(start..., with: ordered)
-        ordered.removeAll(keepingCapacity: true)
+        bytes.remove(from: start)
+        bytes.append(contentsOf: UnsafeBufferPointer(ordered.values))
+        ordered.remove(from: 0)
+        // The caller copies the bytes. A large state must not be in memory three times.
+        if depth == 0, ordered.reservedBytes > Self.spareBytesMax { ordered = ScratchList() }
     }
 
     func append(text: String) {
-        bytes.append(.text, UInt64(text.utf8.count))
-        bytes.append(contentsOf: text.utf8)
+        var text = text
+        text.withUTF8 { text in
+            bytes.append(.text, UInt64(text.count))
+            bytes.append(contentsOf: text)
+        }
     }
 
     func append(integer: some FixedWidthInteger) {
@@ -118,7 +124,7 @@ final class ValueWriter: @unchecked Sendable {
 
     private func append(data: some Collection<UInt8>) {
         bytes.append(.bytes, UInt64(data.count))
-        bytes.append(contentsOf: data)
+        bytes.append(sequence: data)
     }
 }
 
