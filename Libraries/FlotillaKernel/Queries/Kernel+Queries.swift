@@ -39,14 +39,14 @@ extension Kernel {
             if ticket.isForLeader, server.core.role != .leader { return refuse(ticket, of: server, notLeader(server)) }
             guard let entry = ticket.after, entry.index > server.applied else { return answer(ticket, from: server) }
             if server.core.isRemoved { return refuse(ticket, of: server, removed(server)) }
-            guard server.reads.count < Limits.openCommandsPerConnection else {
+            guard server.reads.hasRoom(for: ticket) else {
                 return refuse(ticket, of: server, FlotillaError(.busy, "too many queries wait"))
             }
             server.reads.wait(ticket, until: entry.index)
             trackTimeouts(of: server)
         case .consistent:
             if let refusal = refusalToWait(ticket, for: server) { return refuse(ticket, of: server, refusal) }
-            guard server.reads.count < Limits.openCommandsPerConnection else {
+            guard server.reads.hasRoom(for: ticket) else {
                 return refuse(ticket, of: server, FlotillaError(.busy, "too many consistent queries wait"))
             }
             server.counters.consistentQueries += count

@@ -23,28 +23,45 @@ struct WaitingReads {
         var look: StateLook?
     }
 
+    /// How many bytes of queries may wait. They count for no other limit, and their sender decides how long they are and
+    /// for which entry they wait.
+    private static let bytesMax = 64 << 20
+
     /// Tickets without a read index yet, by the token that the consensus knows them by.
     private var asked: [UInt64: Ticket] = [:]
     private var nextToken: UInt64 = 0
     /// Tickets with a read index; ascending by index.
     private var ready: [(index: LogIndex, ticket: Ticket)] = []
+    /// The length of the bodies of all tickets.
+    private var bytes = 0
 
     /// Whether no ticket waits for an index to be applied.
     var isEmpty: Bool { ready.isEmpty }
     /// How many tickets wait for anything.
     var count: Int { asked.count + ready.count }
 
+    /// Whether one more ticket may wait.
+    func hasRoom(for ticket: Ticket) -> Bool {
+        count < Limits.openCommandsPerConnection && bytes + ticket.body.readableBytes <= Self.bytesMax
+    }
+
     /// - Returns: the token under which the consensus confirms the read index.
     mutating func add(_ ticket: Ticket) -> UInt64 {
         nextToken += 1
+        bytes += ticket.body.readableBytes
         asked[nextToken] = ticket
         return nextToken
     }
 
-    mutating func take(_ token: UInt64) -> Ticket? { asked.removeValue(forKey: token) }
+    mutating func take(_ token: UInt64) -> Ticket? {
+        let ticket = asked.removeValue(forKey: token)
+        bytes -= ticket?.body.readableBytes ?? 0
+        return ticket
+    }
 
     mutating func wait(_ ticket: Ticket, until index: LogIndex) {
         let position = ready.lastIndex { $0.index <= index }.map { $0 + 1 } ?? 0
+        bytes += ticket.body.readableBytes
         ready.insert((index, ticket), at: position)
     }
 
@@ -52,7 +69,7 @@ struct WaitingReads {
         let count = ready.prefix { $0.index <= applied }.count
         let tickets = ready.prefix(count).map(\.ticket)
         ready.removeFirst(count)
-        return tickets
+        return release(tickets)
     }
 
     /// Takes all tickets whose deadline has passed: those without a read index in the order in which they came, then
@@ -62,12 +79,19 @@ struct WaitingReads {
         let tickets =
             late.compactMap { asked.removeValue(forKey: $0) } + ready.map(\.ticket).filter { $0.deadline <= now }
         ready.removeAll { $0.ticket.deadline <= now }
-        return tickets
+        return release(tickets)
     }
 
     /// Takes all tickets that wait for an index to be applied. Called when the server will never apply it.
     mutating func takeAllReady() -> [Ticket] {
-        defer { ready.removeAll() }
-        return ready.map(\.ticket)
+        let tickets = ready.map(\.ticket)
+        ready.removeAll()
+        return release(tickets)
+    }
+
+    /// Stops counting tickets that were taken out.
+    private mutating func release(_ tickets: [Ticket]) -> [Ticket] {
+        for ticket in tickets { bytes -= ticket.body.readableBytes }
+        return tickets
     }
 }
