@@ -34,14 +34,31 @@ extension Kernel {
     /// Keeps members from sending anything more to the sessions of clients that may not write to their clusters any more.
     private func silenceSessions() {
         for case let server? in servers {
-            for (session, id) in server.sessions.links {
-                guard let grants = links[id]?.grants, !grants.rights(to: server.creation.clusterName).include(.write)
-                else { continue }
+            for (session, id) in server.sessions.links where refusalToWrite(to: server, over: id) != nil {
                 server.sessions.links[session] = nil
                 // If the client gets the right back, it must know that there is a gap.
                 server.sessions.missed.insert(session)
             }
+            // These requests were allowed when they came, and would attach their connections once the sessions are known.
+            for (session, early) in server.sessions.earlyKeepAlives
+            where refusalToWrite(to: server, over: early.link) != nil {
+                server.sessions.earlyKeepAlives[session] = nil
+                server.sessions.missed.insert(session)
+            }
+            let waiters = server.sessions.waiters
+            server.sessions.waiters = []
+            for waiter in waiters {
+                if let reason = refusalToWrite(to: server, over: waiter.ticket.link) {
+                    respond(.error(FlotillaError(.forbidden, reason)), to: waiter.ticket)
+                } else {
+                    server.sessions.waiters.append(waiter)
+                }
+            }
         }
+    }
+
+    private func refusalToWrite(to server: HostedServer, over id: LinkID) -> String? {
+        links[id]?.grants?.refusal(of: .write, to: server.creation.clusterName)
     }
 
     /// Why a connection may not go on after this hello; `nil` if it may.
