@@ -248,6 +248,8 @@ public final class Kernel {
     var isFull = false
     /// Bytes of entries in memory, and of commands that wait with low priority.
     var memoryBytes = 0
+    /// The bytes of the commands that were last refused for want of memory; 0 once the node has room again.
+    var bytesRefusedForMemory = 0
     /// Background jobs that have not ended, by their numbers.
     var jobs: [UInt64: (server: ServerUID, work: PendingJob)] = [:]
     /// The number of the last job.

@@ -59,6 +59,7 @@ extension Kernel {
                 .busy, "more than \(Limits.openCommandBytesPerConnection) bytes are open on this connection")
         }
         if memoryBytes + bytes > configuration.memoryTableBytes {
+            bytesRefusedForMemory = bytes
             return FlotillaError(
                 .busy, "memory-table-max-bytes (\(configuration.memoryTableBytes)) is reached on \(identity.name)")
         }

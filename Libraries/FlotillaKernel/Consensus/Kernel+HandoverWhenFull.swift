@@ -9,6 +9,8 @@ extension Kernel {
     private static let fullDelay = Duration.seconds(1)
     /// How much later its leaders hand over. By then other full nodes have told this one that they are full.
     private static let handoverDelay = Duration.milliseconds(500)
+    /// How long there must be no room before a leader hands over to a node that was full within the last minute.
+    private static let delayForUnsteady = Duration.seconds(5)
     /// The shortest time between two handovers of a server for this reason.
     private static let retryInterval = Duration.seconds(60)
 
@@ -16,13 +18,17 @@ extension Kernel {
     private var reasonForNoRoom: String? {
         if walStatus.diskFull { return "the disk of the write-ahead log is full" }
         if walStatus.limitReached { return "wal-max-total-bytes is reached" }
-        // Commands are refused before memory reaches the limit, so a full node may not come nearer to it than this.
-        return memoryBytes > configuration.memoryTableBytes / 16 * 15 ? "memory-table-max-bytes is reached" : nil
+        // Commands are refused before memory reaches the limit, and long ones far before it. But flushes free only what
+        // is above half of the limit, so no other node would have room for more than that.
+        let limit = configuration.memoryTableBytes
+        let needed = min(max(limit / 16, bytesRefusedForMemory), limit / 2)
+        return memoryBytes > limit - needed ? "memory-table-max-bytes is reached" : nil
     }
 
     /// Checks whether there is room for commands. If there is none for a while, leaders hand over.
     func checkCapacity() {
         guard let reason = reasonForNoRoom else {
+            bytesRefusedForMemory = 0
             guard let since = fullSince else { return }
             fullSince = nil
             if isFull { setFull(false) { .roomAgain(after: self.now - since) } }
@@ -35,7 +41,9 @@ extension Kernel {
             setFull(true) { .outOfRoom(reason: reason, leaders: self.servers.count { $0?.core.role == .leader }) }
         }
         guard now - since >= Self.fullDelay + Self.handoverDelay else { return }
-        for case let server? in servers where server.core.role == .leader { handOverForRoom(server) }
+        for case let server? in servers where server.core.role == .leader {
+            handOverForRoom(server, after: now - since)
+        }
     }
 
     private func setFull(_ isFull: Bool, _ event: () -> KernelEvent) {
@@ -47,16 +55,19 @@ extension Kernel {
     }
 
     /// Hands over to a member with room, if a majority has room and so can commit commands without this node.
-    private func handOverForRoom(_ server: HostedServer) {
+    ///
+    /// - Parameter duration: how long this node has had no room.
+    private func handOverForRoom(_ server: HostedServer, after duration: Duration) {
         guard server.core.transferTarget == nil, server.nodeHandover.map({ now - $0.at >= Self.retryInterval }) ?? true
         else {
             return
         }
         let able = votersThatCanLead(without: server)
         // A node that was full within the last minute may be full again as soon as it leads, and hands over once a
-        // minute at most.
+        // minute at most. This node may have room again sooner.
         let steady = able.filter { !wasFull($0.uid, of: server) }
-        guard let target = (steady.isEmpty ? able : steady).max(by: { $0.match < $1.match }) else { return }
+        let targets = steady.isEmpty && duration >= Self.delayForUnsteady ? able : steady
+        guard let target = targets.max(by: { $0.match < $1.match }) else { return }
         server.nodeHandover = NodeHandover(term: server.core.term, target: target.uid, at: now)
         step(server, .transferLeadership(to: target.uid, giveUpAt: now + configuration.raft.electionTimeout))
     }

@@ -56,6 +56,18 @@ import Testing
         #expect(fleet.leader(of: "c") == 3 - second, "node 3 was full")
     }
 
+    @Test func `a leader waits for room of its own if all others were full a moment ago`() throws {
+        let old = try #require(fleet.leader(of: "c"))
+        let others = (1...3).filter { $0 != old }
+        for number in others { setFull(true, number) }
+        fleet.run(milliseconds: 2_000)
+        for number in others { setFull(false, number) }
+        setFull(true, old)
+        fleet.run(milliseconds: 4_000)
+        #expect(fleet.leader(of: "c") == old)
+        #expect(fleet.run { fleet.leader(of: "c").map { $0 != old } ?? false })
+    }
+
     @Test func `if all members are full, one of them leads all the same`() throws {
         for number in 1...3 { setFull(true, number) }
         fleet.run(milliseconds: 2_000)

@@ -81,6 +81,22 @@ import Testing
         #expect(try fill(servers, client, valueBytes: 1_000) > first / 2)
     }
 
+    @Test func `a node that refuses long commands for a while says that it has no room`() throws {
+        let fleet = try fleet()
+        _ = try fill(try servers(1, fleet), fleet.client(of: fleet[1]), valueBytes: 150_000)
+        #expect(fleet[1].kernel.memoryBytes < Self.bound / 8 * 7)
+        #expect(fleet.run { fleet[1].kernel.isFull })
+        #expect(flush(fleet) == 1)
+        #expect(fleet.run { !fleet[1].kernel.isFull })
+    }
+
+    @Test func `a command that is longer than the limit does not make a node full`() throws {
+        let fleet = try fleet()
+        #expect(try fill(try servers(1, fleet), fleet.client(of: fleet[1]), valueBytes: Self.bound) == 0)
+        fleet.run(milliseconds: 3_000)
+        #expect(!fleet[1].events.contains { if case .outOfRoom = $0 { true } else { false } })
+    }
+
     @Test func `no more small servers are flushed than necessary`() throws {
         let fleet = try fleet()
         let servers = try servers(40, fleet)
