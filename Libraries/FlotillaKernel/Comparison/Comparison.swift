@@ -35,7 +35,7 @@ struct Comparison {
 
     mutating func close(_ position: Int) { open.remove(at: position) }
 
-    /// Members were found to differ from a majority. Their checksums are taken out, so that they are reported once.
+    /// Takes out the checksums of members that were removed, or that differ from a majority and are reported once.
     mutating func settle(_ members: [ServerUID], in position: Int) { open[position].settle(members) }
 }
 
@@ -85,7 +85,7 @@ struct ComparedRange {
     /// When the first checksum came.
     let since: Instant
     private(set) var results: [(member: ServerUID, checksum: UInt32)] = []
-    /// The members that were found to differ.
+    /// The members whose checksums were taken out.
     private var found: [ServerUID] = []
 
     init(_ digest: MemberDigest, since: Instant) {

@@ -161,6 +161,9 @@ extension Kernel {
     ///   - position: of the range or state in `comparison.open`.
     ///   - isOver: whether no more checksums are waited for.
     private func judge(_ position: Int, of server: HostedServer, isOver: Bool = false) {
+        // A member that differed may have been replaced meanwhile. Its checksum says nothing against the others.
+        let removed = server.comparison.open[position].results.map(\.member).filter { server.name(of: $0) == nil }
+        server.comparison.settle(removed, in: position)
         let range = server.comparison.open[position]
         let isOver = isOver || !isAwaited(range, by: server)
         guard range.isDisputed else {

@@ -127,6 +127,28 @@ import Testing
         #expect(fleet.server("c", on: 1)?.counters.differences == 3)
     }
 
+    /// A member that has got a range with a snapshot has no checksum of its own, and waits for one in vain.
+    @Test func `the checksum of a member that was removed counts against nobody`() throws {
+        let fleet = try fleet(3)
+        let leader = try #require(fleet.leader(of: "c"))
+        let server = try #require(fleet.server("c", on: leader))
+        let others = (1...3).filter { $0 != leader }
+        for number in others {
+            let sender = try #require(fleet.server("c", on: number)).uid
+            let digest = MemberDigest(
+                address: ConsensusAddress(cluster: server.creation.clusterID, sender: sender, target: server.uid),
+                subject: .replies, first: 801, last: 808, term: 1, version: 0, checksum: UInt32(number))
+            fleet[leader].kernel.receive(digest, from: try #require(fleet[leader].kernel.peersByID[fleet[number].id]))
+        }
+        try #require(server.comparison.open.first?.isDisputed == true)
+        let client = fleet.client(of: fleet[leader])
+        let removal = MemberChange.remove(try name(others[0]))
+        let asked = client.ask(.changeMembers(server.uid, removal, waits: true, timeoutMilliseconds: 5_000))
+        #expect(fleet.run { client.response(asked) == .done })
+        #expect(fleet.run(atMost: 15_000) { server.comparison.open.isEmpty })
+        #expect(differences(on: fleet[leader]).isEmpty)
+    }
+
     @Test func `nodes of an earlier release are not compared, but count for the majority`() throws {
         let fleet = try fleet(3, older: 3)
         try #require(fleet.server("c", on: 2)).spoil(with: 5 as Int64)
