@@ -27,10 +27,12 @@ extension World {
         defer { end(straggler.trouble, of: computers[number]) }
         // What was so before must not count: first the others must have had the time to notice.
         _ = advance(for: Self.noticeLimit) { false }
-        return advance(for: Self.healLimit) {
-            clusters.allSatisfy { self.serves($0, without: number) }
-                && self.computers.allSatisfy { $0.number == number || self.letsGo($0) }
-        }
+        func allServe() -> Bool { clusters.allSatisfy { serves($0, without: number) } }
+        func allLetGo() -> Bool { computers.allSatisfy { $0.number == number || letsGo($0) } }
+        if advance(for: Self.healLimit, until: { allServe() && allLetGo() }) { return true }
+        // A disk that writes a segment for every few entries may never catch up with what clients go on writing.
+        wantsWork = false
+        return allServe() && advance(for: Self.healLimit, until: allLetGo)
     }
 
     /// How long it may take until the others notice that a node is in trouble.

@@ -36,7 +36,7 @@ package final class World {
     /// Everything that clients have asked.
     package private(set) var history: [Attempt] = []
     /// Whether clients should think of new work.
-    private(set) var wantsWork = false
+    var wantsWork = false
     private var isOver = false
 
     /// The machines that all nodes have, where they are not those of simulations, and what they are started with.

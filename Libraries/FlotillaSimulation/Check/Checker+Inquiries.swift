@@ -10,8 +10,6 @@ struct Inquiry {
     var acknowledged: LogIndex
     /// The server's term then.
     var term: Term
-    /// The member that was to lead, if one was.
-    var successor: ServerUID?
 }
 
 /// Holds what nodes answer against what is known to be true.
@@ -34,10 +32,9 @@ extension Checker {
             let applied: UInt64? = reply.getInteger(at: reply.readerIndex, endianness: .little)
             return applied.map { $0 < inquiry.acknowledged.rawValue } ?? true
                 ? "it has applied \(applied ?? 0), and \(inquiry.acknowledged) was acknowledged" : nil
-        case (.transferLeadership, .done):
-            guard let successor = inquiry.successor else { return nil }  // It may have become a member since then.
-            return hasLed(successor, after: inquiry.term, of: inquiry.cluster)
-                ? nil : "that member has not led since then"
+        case (.transferLeadership(_, let node, _), .done):
+            return hasLed(on: node, after: inquiry.term, of: inquiry.cluster)
+                ? nil : "no member there has led since then"
         case (.archive, .error), (.readEntry, .error): return nil  // A disk may have refused to read.
         case (_, .error(let error)): return error.code == .internalError ? "\(error)" : nil
         default: return nil

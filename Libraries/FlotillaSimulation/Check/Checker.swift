@@ -378,9 +378,9 @@ package final class Checker {
         truth(of: cluster).hasSeen(index, term)
     }
 
-    /// Whether a server has led its cluster in a later term than this one.
-    func hasLed(_ server: ServerUID, after term: Term, of cluster: ClusterID) -> Bool {
-        truth(of: cluster).hasLed(server, after: term)
+    /// Whether a server on a node has led its cluster in a later term than this one.
+    func hasLed(on node: NodeName, after term: Term, of cluster: ClusterID) -> Bool {
+        world.computers.contains { $0.name == node && truth(of: cluster).hasLed(on: $0.number, after: term) }
     }
 
     /// How far a cluster is known to be committed.

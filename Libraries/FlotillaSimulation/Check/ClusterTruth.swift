@@ -88,9 +88,9 @@ final class ClusterTruth {
         leaders[term] = (uid, host)
     }
 
-    /// Whether a server has led in a later term than this one.
-    func hasLed(_ uid: ServerUID, after term: Term) -> Bool {
-        leaders.contains { $0.key > term && $0.value.uid == uid }
+    /// Whether a server on a node has led in a later term than this one.
+    func hasLed(on host: Int, after term: Term) -> Bool {
+        leaders.contains { $0.key > term && $0.value.host == host }
     }
 
     /// Notes an entry of some log.

@@ -46,8 +46,7 @@ final class Inquirer: ClientConnectionOwner {
         let request = random.chance(perMille: 400) ? drawLook(at: server) : drawDeed(with: server)
         open[number] = Inquiry(
             request: request, cluster: server.creation.clusterID, server: server.uid,
-            acknowledged: world.checker.lastAcknowledged(of: server.creation.clusterID), term: server.core.term,
-            successor: successor(named: request, by: server))
+            acknowledged: world.checker.lastAcknowledged(of: server.creation.clusterID), term: server.core.term)
         let connection = connections[node] ?? ClientConnection(from: Self.host, to: node, owner: self, world: world)
         connections[node] = connection
         connection.send { buffer in
@@ -56,11 +55,6 @@ final class Inquirer: ClientConnectionOwner {
     }
 
     // MARK: What is asked
-
-    private func successor(named request: ClientRequest, by server: HostedServer) -> ServerUID? {
-        guard case .transferLeadership(_, let node, _) = request else { return nil }
-        return server.core.configuration.members.first { $0.id.node == node }?.uid
-    }
 
     private var patience: UInt32 { UInt32(random.number(0...2_000)) }
 

@@ -29,7 +29,7 @@ package struct Trial: Equatable, Sendable {
         case stalledDisk = "the disk of a follower stands still, and then that of its leader"
         case lateFlush = "a member writes for seconds into segments what is overwritten meanwhile"
         case rivals = "members go on alone without knowing of each other, and one history is kept"
-        case handovers = "a machine has effects while its leader hands over, in vain and then with success"
+        case handovers = "a machine has effects while its leader hands over"
         case coveredRepair = "a segment is damaged of which a snapshot covers the beginning"
 
         /// What it is called in commands.

@@ -6,8 +6,8 @@ import FlotillaWire
 
 /// A leader appends nothing while it hands over, but it still applies entries, and their effects want entries appended.
 extension World {
-    /// The machine of a list appends commands during a handover that fails. A session that it monitors ends during one that
-    /// succeeds. After each, the machine must hear of all that it waits for.
+    /// The machine of a list appends commands during a handover that fails. A session that it monitors ends during another,
+    /// and the leader is cut off before that is over. After each, the machine must hear of all that it waits for.
     func tryHandovers(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
         let (one, two, three) = (nodes[0], nodes[1], nodes[2])
         let request = startRequest(&random, machine: "list", on: [one, two, three])
@@ -25,8 +25,15 @@ extension World {
         join(two, with: [one, three])
         guard isToldEverything(cluster), lead(cluster, one) else { return false }
         guard let session = monitoredSession(of: server, on: one, petitioner) else { return true }
+        cut(three, from: [one])
         handOver(server, to: three) { _ = petitioner.ask(.endSessions(server.uid, [session]), of: one) }
-        wait(random.time(1_000_000_000...3_000_000_000))
+        // The next leader must have applied the end before it leads, or it would see the session end itself.
+        _ = advance(for: 200_000_000, every: 1_000_000) { [self] in
+            servers(of: cluster).allSatisfy { $0.host == three || !$0.server.machine.sessions.contains(session) }
+        }
+        cut(two, from: [one])
+        _ = advance(for: Self.healLimit) { self.leader(of: cluster).map { $0.host != one } ?? false }
+        join(one, with: [two, three])
         return isToldEverything(cluster)
     }
 

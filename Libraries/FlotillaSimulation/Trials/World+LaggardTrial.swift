@@ -22,6 +22,8 @@ extension World {
         // What comes behind its snapshot it has in the log only.
         guard write(2 * Petitioner.keys, to: request.cluster, from: petitioner) else { return false }
         _ = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
+        // It may have taken over from a full node. A leader that is cut off keeps what it can't commit in memory.
+        if leader(of: request.cluster)?.host == late { guard lead(request.cluster, other) else { return false } }
         let computer = computers[late]
         cut(late, from: [home, other])
         if random.chance(perMille: 500) { computer.kill("killed") }

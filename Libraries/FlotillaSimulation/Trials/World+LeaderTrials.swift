@@ -103,7 +103,6 @@ extension World {
         else { return false }
         let servers = servers(of: request.cluster)
         guard let leader = servers.first(where: { $0.host == one })?.server,
-            let target = servers.first(where: { $0.host == two })?.server,
             let other = servers.first(where: { $0.host == three })?.server
         else { return true }
         let term = leader.core.term
@@ -118,7 +117,9 @@ extension World {
             }
             return petitioner.response(asked) != nil
         }
-        if petitioner.response(asked) == .done, !checker.hasLed(target.uid, after: term, of: request.cluster) {
+        if petitioner.response(asked) == .done,
+            !checker.hasLed(on: computers[two].name, after: term, of: request.cluster)
+        {
             fail(.client, "n\(one + 1) says that n\(two + 1) leads \(request.name), which it has not done")
         }
         join(two, with: [one, three])

@@ -1,3 +1,4 @@
+import FlotillaConsensus
 import FlotillaKernel
 import FlotillaWire
 
@@ -32,11 +33,20 @@ extension World {
     /// Whether a leader answers a consistent query within some time.
     private func isAnswering(_ request: ClientRequest.StartCluster, _ petitioner: Petitioner) -> Bool {
         var asked: UInt64?
-        return advance(for: Self.healLimit) { [self] in
+        let isAnswered = advance(for: Self.healLimit) { [self] in
             if let number = asked, petitioner.number(number) != nil { return true }
             guard asked.map(petitioner.isOver) ?? true, let leader = leader(of: request.cluster) else { return false }
             asked = petitioner.total(of: leader.server.uid, on: leader.host)
             return false
         }
+        return isAnswered || ranOutDuringHandover(request.cluster)
+    }
+
+    /// Whether a leader has handed over to members whose logs had room for their votes, but none for the new leader's first
+    /// entry. That can happen where overwriting needs room too, and nobody can know it before.
+    private func ranOutDuringHandover(_ cluster: ClusterID) -> Bool {
+        guard plan.options.disk.copiesOnWrite, let leader = leader(of: cluster)?.server else { return false }
+        let unwritten = servers(of: cluster).count { $0.server.core.durableIndex < leader.core.lastIndex }
+        return !leader.core.readyToServe && 2 * unwritten > leader.core.configuration.voters.count
     }
 }

@@ -29,9 +29,10 @@ extension World {
         computers[home].disk.standStill()
         defer { computers[home].disk.goOn() }
         // Where nothing is written nobody can tell that a disk does nothing.
-        _ = petitioner.append(1, to: server.uid, on: home)
-        let isReplaced = advance(for: Self.healLimit) {
-            self.leader(of: request.cluster).map { $0.host != home } ?? false
+        var sent = petitioner.append(1, to: server.uid, on: home)
+        let isReplaced = advance(for: Self.healLimit) { [self] in
+            if petitioner.refusal(sent) != nil { sent = petitioner.append(1, to: server.uid, on: home) }
+            return leader(of: request.cluster).map { $0.host != home } ?? false
         }
         return reached("leave a disk that stands still: \(state(of: request.cluster))", isReplaced)
     }
