@@ -77,6 +77,9 @@ struct NameTests {
         for text in ["kv", "kv@", "@n2", "kv@n2@n3", "", "@", "k/v@n2", "kv@n=2"] {
             #expect(throws: NameError.self) { try ServerID(text) }
         }
+        // Each of these scalars forms one character with the `@`.
+        #expect(try ServerID("kv\u{600}@n2").name == "kv\u{600}")
+        #expect(try ServerID("kv@\u{301}n2").node == NodeName("\u{301}n2"))
         let ordered = try ["a@n1", "a@n2", "b@n1"].map { try ServerID($0) }
         #expect(ordered.reversed().sorted() == ordered)
     }

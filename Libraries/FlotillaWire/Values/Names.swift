@@ -75,7 +75,8 @@ public struct ServerID: Hashable, Comparable, Sendable, CustomStringConvertible 
 
     /// Reads `name@node`.
     public init(_ text: String) throws(NameError) {
-        let parts = text.split(separator: "@", omittingEmptySubsequences: false)
+        // Not by characters: some scalars of a name form one with the `@` beside them.
+        let parts = text.unicodeScalars.split(separator: "@", omittingEmptySubsequences: false)
         guard parts.count == 2 else {
             throw NameError(kind: "server", reason: "'\(text)' is not written name@node")
         }
