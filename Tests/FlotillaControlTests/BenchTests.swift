@@ -150,6 +150,7 @@ struct BenchTests {
         pace.begin(at: start)
         #expect(pace.due(by: start) == 1)
         #expect(pace.due(by: start + .milliseconds(45)) == 5)
+        #expect(pace.next(after: start + .milliseconds(45)) == start + .milliseconds(50), "five wait for room")
         for place in 0..<5 { #expect(pace.take() == start + .milliseconds(Int64(place) * 10)) }
         #expect(pace.due(by: start + .milliseconds(45)) == 0)
         #expect(pace.next == start + .milliseconds(50))

@@ -38,7 +38,7 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
         await withCheckedContinuation { (done: CheckedContinuation<Void, Never>) in
             // On the event loop like everything later, so that the first operations share a frame.
             eventLoop.execute { [self] in
-                state.withLock { state in
+                let submitted = state.withLock { state in
                     state.pipelines = pipelines
                     state.done = done
                     // Those of one cluster stand together, so that its first commands share a frame.
@@ -46,9 +46,11 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
                         stride(from: first, to: inFlight, by: pipelines.count).map { UInt64($0) }
                     }
                     state.ledger.begin(order, window)
-                    state.submitReady(.now())
+                    let now = NIODeadline.now()
+                    state.submitReady(now)
+                    return now
                 }
-                tick()
+                tick(after: submitted)
             }
         }
         return state.withLock { state in
@@ -68,9 +70,12 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
     }
 
     /// Submits what has become due, again and again until the window ends.
-    private func tick() {
-        guard let next = state.withLock({ $0.ledger.pace?.next }) else { return }
-        // What is due may have to wait for room; the event loop must not do nothing else meanwhile.
+    ///
+    /// - Parameter last: when operations were last submitted. Those that found no room then go when an answer comes. If many
+    ///   lanes tried again all the time, their event loop would never read that answer.
+    private func tick(after last: NIODeadline) {
+        guard let next = state.withLock({ $0.ledger.pace?.next(after: last) }) else { return }
+        // At high rates the event loop needs time for other work between two ticks.
         eventLoop.scheduleTask(deadline: max(next, .now() + .microseconds(100))) { [self] in
             let now = NIODeadline.now()
             let isOver = state.withLock { $0.ledger.window.upperBound <= now }
@@ -79,7 +84,7 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
                 return state.takeDone(now)
             }
             done?.resume()
-            if !isOver { tick() }
+            if !isOver { tick(after: now) }
         }
     }
 }

@@ -13,7 +13,12 @@ struct BenchPace: Sendable {
     mutating func begin(at now: NIODeadline) { began = now }
 
     /// When the next operation is due.
-    var next: NIODeadline { began + .nanoseconds(Int64(Double(taken) / rate * 1e9)) }
+    var next: NIODeadline { time(of: taken) }
+
+    /// When the first operation is due that is not due yet.
+    func next(after now: NIODeadline) -> NIODeadline { time(of: taken + due(by: now)) }
+
+    private func time(of number: Int) -> NIODeadline { began + .nanoseconds(Int64(Double(number) / rate * 1e9)) }
 
     /// How many operations are due that were not taken.
     func due(by now: NIODeadline) -> Int {
