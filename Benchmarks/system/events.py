@@ -1,8 +1,9 @@
-"""The rows that are about what happens: a leader dies, a node starts again, many clusters start and do nothing."""
-import json, os, signal, statistics, subprocess, tempfile, time
+"""The rows that are about what happens: a leader dies, a node starts again, a member is added, clients return, many
+clusters start and do nothing."""
+import json, resource, signal, statistics, subprocess, tempfile, time
 
 from fleet import Fleet
-from processes import Usage
+from processes import Usage, end_with_parent
 
 
 class Failover:
@@ -10,9 +11,9 @@ class Failover:
 
     name = "failover"
 
-    def run(self, options):
+    def run(self, options, tls=False):
         times = 3 if options.quick else 20
-        with Fleet() as fleet, tempfile.NamedTemporaryFile(prefix="flotilla-samples-") as samples:
+        with Fleet(tls=tls) as fleet, tempfile.NamedTemporaryFile(prefix="flotilla-samples-") as samples:
             fleet.start_cluster("bench", "kv")
             seconds = 2.5 * times + 5
             writer = subprocess.Popen(
@@ -58,8 +59,8 @@ class Idle:
     def __init__(self, count):
         self.count, self.name = count, "idle/%d" % count
 
-    def run(self, options):
-        with Fleet() as fleet:
+    def run(self, options, tls=False):
+        with Fleet(tls=tls) as fleet:
             nodes = fleet.nodes.values()
             before = sum(node.memory() for node in nodes)
             began = time.monotonic()
@@ -95,18 +96,11 @@ class Restart:
 
     name = "restart"
 
-    def run(self, options):
+    def run(self, options, tls=False):
         entries = 100_000 if options.quick else 1_000_000
-        with Fleet() as fleet:
+        with Fleet(tls=tls) as fleet:
             fleet.start_cluster("bench", "kv")
-            arguments = fleet.command("import", "-", "--cluster", "bench")
-            importer = subprocess.Popen(arguments, stdin=subprocess.PIPE, stdout=subprocess.DEVNULL,
-                                        stderr=subprocess.DEVNULL)
-            for key in range(entries):
-                importer.stdin.write(b"key-%07d\t%s\n" % (key, b"x" * 256))
-            importer.stdin.close()
-            if importer.wait() != 0:
-                raise RuntimeError("the import has failed")
+            fleet.import_keys("bench", entries)
             starts = []
             for _ in range(3):
                 fleet.nodes["n1"].kill(signal.SIGKILL)
@@ -115,4 +109,68 @@ class Restart:
                     "memory_mib": fleet.nodes["n1"].memory()}
 
 
-EVENTS = [Failover(), Restart(), Idle(1000), Idle(10_000)]
+class NewMember:
+    """A cluster with a million keys gets a third member, which needs a snapshot."""
+
+    name = "new-member"
+
+    def run(self, options, tls=False):
+        keys = 100_000 if options.quick else 1_000_000
+        with Fleet(tls=tls) as fleet:
+            fleet.run("cluster", "start", "bench", "--machine", "kv", "--members", "n1,n2")
+            fleet.import_keys("bench", keys)
+            for name in ("n1", "n2"):
+                fleet.run("snapshot", "bench", "--node", name)
+            began = time.monotonic()
+            fleet.run("member", "add", "bench@n3")
+            Failover.await_caught_up(fleet, "n3")
+            return {"keys": keys, "caught_up_ms": (time.monotonic() - began) * 1000}
+
+
+class ReturningClients:
+    """A node is killed and started again, so all its clients connect at once. Each client puts twice a second."""
+
+    count, name = 1000, "clients/1000"
+    # How long the clients are measured, and when and for how long the node is away.
+    seconds, kill_after, away = 12, 2, 1
+
+    def run(self, options, tls=False):
+        # The node and the clients have a socket each, and inherit this limit.
+        resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+        with Fleet(tls=tls) as fleet, tempfile.NamedTemporaryFile(prefix="flotilla-samples-") as samples:
+            fleet.run("cluster", "start", "bench", "--machine", "kv", "--members", "n1")
+            fleet.await_files()
+            fleet.addresses = {"n1": fleet.addresses["n1"]}
+            node = fleet.nodes["n1"]
+            memory = node.memory()
+            clients = subprocess.Popen(
+                fleet.command("bench", "--cluster", "bench", "--connections", self.count, "--in-flight", self.count,
+                              "--rate", 2 * self.count, "--warm-up", 0, "--seconds", self.seconds, "--samples", samples.name,
+                              "--output", "json"), stdout=subprocess.PIPE, preexec_fn=end_with_parent)
+            self.await_puts(fleet, clients)
+            report = {"kib_per_client": (node.memory() - memory) * 1024 / self.count}
+            time.sleep(self.kill_after)
+            node.kill()
+            time.sleep(self.away)
+            fleet.start("n1").when("ready ")
+            ready = time.monotonic_ns()
+            with Usage([fleet.nodes["n1"].pid]) as usage:
+                output = clients.communicate()[0]
+            if clients.returncode != 0:
+                raise RuntimeError("the clients have failed")
+            puts = (map(int, line.split()) for line in samples)
+            # Each client has a put that came due while the node was away.
+            back = max(due + took * 1000 for due, took in puts if due < ready)
+            return report | {"all_back_ms": (back - ready) / 1e6, "node_cpu_ms": usage.between(ready, back) * 1000,
+                             "errors": json.loads(output)["errors"]}
+
+    @staticmethod
+    def await_puts(fleet, clients):
+        """Waits until the first key is there: the clients begin when all of them are connected."""
+        while "bench/" not in fleet.run("list", "--limit", 1, "--cluster", "bench", "--output", "json"):
+            if clients.poll() is not None:
+                raise RuntimeError("the clients have not begun")
+            time.sleep(0.1)
+
+
+EVENTS = [Failover(), Restart(), NewMember(), ReturningClients(), Idle(1000), Idle(10_000)]

@@ -16,9 +16,10 @@ def remove_data():
 
 
 class Fleet:
-    """A fresh fleet; as a context it is stopped at the end, and its data removed."""
+    """A fresh fleet; as a context it is stopped at the end, and its data removed. With `tls` it requires certificates."""
 
-    def __init__(self, prepared=2, flags=()):
+    def __init__(self, prepared=2, flags=(), tls=False):
+        self.tls = tls
         ports = os.environ.get("FLOTILLA_PORTS", "").split() or free_ports(3)
         self.prepared = int(os.environ.get("FLOTILLA_BENCH_PREPARED", prepared))
         self.addresses = {"n%d" % (place + 1): "127.0.0.1:%s" % port for place, port in enumerate(ports)}
@@ -30,6 +31,9 @@ class Fleet:
         shutil.rmtree(DATA, ignore_errors=True)
         os.makedirs(DATA)
         try:
+            if self.tls:
+                subprocess.run([os.path.join(BIN, "flotilla"), "certs", "create", os.path.join(DATA, "certs"), "--node",
+                                ",".join(self.addresses), "--client", "bench"], capture_output=True, check=True)
             for name in self.addresses:
                 self.start(name)
             for node in self.nodes.values():
@@ -47,16 +51,20 @@ class Fleet:
     def start(self, name):
         """Starts a node, for the first time or again."""
         command = [os.path.join(BIN, "flotilla-node"), "--name", name, "--listen", self.addresses[name]]
-        command += ["--data-dir", os.path.join(DATA, name)]
+        command += ["--data-dir", os.path.join(DATA, name), *self.certificates("node", name)]
         for other, address in self.addresses.items():
             if other != name:
                 command += ["--peer", "%s=%s" % (other, address)]
         self.nodes[name] = Process(command + self.flags, os.path.join(DATA, name + ".log"))
         return self.nodes[name]
 
+    def certificates(self, kind, name):
+        """The flags that give a node or a client its certificates."""
+        return ["--certs-dir", os.path.join(DATA, "certs", kind, name)] if self.tls else []
+
     def command(self, *arguments):
         return [os.path.join(BIN, "flotilla"), *map(str, arguments), "--timeout", "60", "--endpoints",
-                ",".join(self.addresses.values())]
+                ",".join(self.addresses.values()), *self.certificates("client", "bench")]
 
     def run(self, *arguments, expected=(0,)):
         """What `flotilla` prints, as text."""
@@ -68,6 +76,16 @@ class Fleet:
     def start_cluster(self, name, machine, count=None):
         members = ["--machine", machine, "--members", ",".join(self.addresses)]
         self.run("cluster", "start", name, *members, *(["--count", count] if count else []))
+
+    def import_keys(self, cluster, count):
+        """Puts so many keys with values of 256 bytes."""
+        importer = subprocess.Popen(self.command("import", "-", "--cluster", cluster), stdin=subprocess.PIPE,
+                                    stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        for key in range(count):
+            importer.stdin.write(b"key-%07d\t%s\n" % (key, b"x" * 256))
+        importer.stdin.close()
+        if importer.wait() != 0:
+            raise RuntimeError("the import has failed")
 
     def leader(self, name):
         """The name of the node that leads a cluster."""

@@ -25,10 +25,10 @@ class Load:
     def in_flight(self):
         return int(self.name.rsplit("/", 1)[1])
 
-    def run(self, options):
+    def run(self, options, tls=False):
         seconds = max(options.seconds, self.least_seconds)
         machine = "counter" if self.mix == "command" else "kv"
-        with Fleet(self.prepared or prepared(self.in_flight)) as fleet:
+        with Fleet(self.prepared or prepared(self.in_flight), tls=tls) as fleet:
             fleet.start_cluster("bench", machine, self.clusters or None)
             fleet.await_files()
             with (self.beside or no_disturbance)(fleet) as notes:
