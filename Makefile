@@ -3,9 +3,11 @@ SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .PHONY: help build test test-debug lint format demo cluster bench bench-peers bench-check bench-codecs benchmarks \
-	simulate simulate-coverage mutants chaos compose-test programs package install clean
+	simulate simulate-coverage mutants chaos compose-test programs package install clean \
+	test-sources test-build test-clocked test-worlds test-pieces test-outside
 
-SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs
+SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs \
+	Benchmarks/Halls
 SEEDS ?= 1..10000
 # Where `make install` puts things; DESTDIR stands for the root of the system.
 PREFIX ?= /usr/local
@@ -18,6 +20,10 @@ PEERS := etcd-server nghttp2-client
 # Tests that wait for clocks and sockets.
 CLOCKED := FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaControlTests FlotillaEmbeddedTests \
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
+# How the package in Benchmarks is built.
+PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
+# Makes two targets at a time. What each prints follows when it has ended.
+BESIDE = $(MAKE) --no-print-directory --jobs=2 --output-sync=recurse
 
 help: ## lists the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
@@ -37,18 +43,32 @@ test:
 	ops/need-packages $(LIBRARIES) $(TOOLS)
 	ops/test-part '$(FILTER)'
 else
-test: lint ## builds and tests everything, as a change must before it lands (FILTER=KernelTests: one part)
-	ops/need-packages $(LIBRARIES) $(TOOLS)
-	ops/check
-	ops/build-tests
+test: ## builds and tests everything, as a change must before it lands (FILTER=KernelTests: one part)
+	ops/need-packages $(LIBRARIES) $(TOOLS) valgrind
+	$(BESIDE) test-sources test-build
 	ops/run-tests --skip EndToEndTests $(CLOCKED:%=--skip %)
-	# Simulated worlds take the time of the processors that tests leave while they wait for clocks.
-	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..600 >.build/tested/worlds.txt 2>&1 & worlds=$$!; \
-	ops/run-clocked-tests $(CLOCKED) && ops/run-tests --filter EndToEndTests || { kill $$worlds; exit 1; }; \
-	wait $$worlds || { cat .build/tested/worlds.txt; exit 1; }; tail -n 2 .build/tested/worlds.txt
-	FLOTILLA_BIN=.build/tested/release ops/outside-test
-	$(MAKE) bench-check
+	$(BESIDE) test-clocked test-worlds test-pieces test-outside
 endif
+
+# The parts of `test`. Those with `nice` take the processor time that tests leave while they wait for clocks.
+test-sources: lint
+	ops/check
+
+test-build:
+	ops/build-tests
+
+test-clocked:
+	ops/run-clocked-tests $(CLOCKED)
+	ops/run-tests --filter EndToEndTests
+
+test-worlds:
+	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..600
+
+test-pieces:
+	nice -n 19 $(MAKE) bench-check
+
+test-outside:
+	FLOTILLA_BIN=.build/tested/release nice -n 19 ops/outside-test
 
 test-debug: ## runs the tests in a debug build, with its line numbers where something crashes
 	ops/need-packages $(LIBRARIES) $(TOOLS)
@@ -93,13 +113,13 @@ bench-check: ## fails when a piece on a command's way takes more instructions or
 	ops/need-packages $(LIBRARIES) python3 valgrind
 	# With the versions of the other builds.
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
-	swift build -c release -debug-info-format none --package-path Benchmarks --scratch-path .build/pieces --product pieces
+	swift build -c release $(PIECES) --product pieces
 	ops/bench-check $(FLAGS)
 
 bench-codecs: ## measures a machine with Codable beside the same one with codecs by hand (FLAGS="1000 5": in flight, seconds)
 	ops/need-packages $(LIBRARIES)
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
-	swift build -c release --package-path Benchmarks --scratch-path .build/pieces --product codecs
+	swift build -c release $(PIECES) --product codecs
 	.build/pieces/release/codecs $(FLAGS)
 
 benchmarks: ## measures everything that docs/benchmarks shows, and keeps it there; takes up to an hour

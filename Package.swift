@@ -58,7 +58,7 @@ let hot = swift + (isTested ? [] : unchecked)
 // The libraries do the work in tests too. All else is compiled in less than half the time if it is not optimised for them.
 let outer = swift + (isTested ? [.unsafeFlags(["-Onone"], .when(configuration: .release))] : [])
 
-/// A library of `Libraries`. One that every command passes is hot.
+/// A library of `Libraries`. One that every command passes, on a node or in a simulated world, is hot.
 func library(_ name: String, _ dependencies: [Target.Dependency], isHot: Bool = false) -> Target {
     .target(
         name: name, dependencies: dependencies, path: "Libraries/\(name)", swiftSettings: isHot ? hot : swift)
@@ -113,7 +113,7 @@ let libraries: [Target] = [
         [
             "FlotillaKernel", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
             "FlotillaMachines", "FlotillaWire", nioCore, heap, deque,
-        ]),
+        ], isHot: true),
     library(
         "FlotillaTesting",
         ["FlotillaSimulation", "FlotillaKernel", "FlotillaConsensus", "FlotillaMachine", "FlotillaWire", nioCore]),
