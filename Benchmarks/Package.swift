@@ -18,17 +18,23 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
     ],
     targets: [
+        .target(
+            name: "Halls",
+            dependencies: [
+                .product(name: "FlotillaCoding", package: "flotilla"), .product(name: "NIOCore", package: "swift-nio"),
+            ],
+            path: "Halls", swiftSettings: swift),
         .executableTarget(
             name: "pieces",
             dependencies: [
-                .product(name: "FlotillaKernel", package: "flotilla"), .product(name: "NIOCore", package: "swift-nio"),
+                "Halls", .product(name: "FlotillaKernel", package: "flotilla"),
+                .product(name: "NIOCore", package: "swift-nio"),
             ],
             path: "Sources", swiftSettings: swift),
         .executableTarget(
             name: "codecs",
             dependencies: [
-                .product(name: "FlotillaCoding", package: "flotilla"),
-                .product(name: "FlotillaClient", package: "flotilla"),
+                "Halls", .product(name: "FlotillaClient", package: "flotilla"),
                 .product(name: "FlotillaNode", package: "flotilla"), .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
             ],

@@ -1,6 +1,7 @@
 import FlotillaClient
 import FlotillaMachine
 import Foundation
+import Halls
 
 /// codecs [IN-FLIGHT [SECONDS]]: commands a second through three nodes on this machine's disk, for a machine with codecs that are
 /// written by hand and for the same machine with `Codable`. They take turns. Ends with 1 when the second has less than 70 % of
@@ -16,7 +17,7 @@ import Foundation
             print("usage: codecs [IN-FLIGHT [SECONDS]]")
             exit(2)
         }
-        let (inFlight, seconds) = (numbers.first ?? 256, numbers.dropFirst().first ?? 3)
+        let (inFlight, seconds) = (numbers.first ?? 64, numbers.dropFirst().first ?? 3)
         let ratio = try await ThreeNodes.run(in: ".bench/codecs-\(ProcessInfo.processInfo.processIdentifier)") {
             nodes in
             let byHand = try await nodes.start("by-hand", of: HallByHand.self)

@@ -3,6 +3,7 @@ import FlotillaMachine
 import FlotillaNode
 import FlotillaWire
 import Foundation
+import Halls
 import Logging
 
 /// Three nodes in this process, each with its own log on the disk, and a client of them.

@@ -6,12 +6,12 @@ import NIOCore
 // The same machine twice: somebody takes a seat or leaves it.
 
 /// With codecs that are written by hand.
-struct HallByHand: StateMachine, WireCodable {
-    enum Command: WireCodable {
+package struct HallByHand: StateMachine, WireCodable {
+    package enum Command: WireCodable {
         case take(String, by: String)
         case leave(String)
 
-        func encode(into buffer: inout ByteBuffer) {
+        package func encode(into buffer: inout ByteBuffer) {
             switch self {
             case .take(let seat, let name):
                 buffer.writeLittle(UInt8(1))
@@ -23,7 +23,7 @@ struct HallByHand: StateMachine, WireCodable {
             }
         }
 
-        init(from reader: inout WireReader) throws(WireError) {
+        package init(from reader: inout WireReader) throws(WireError) {
             switch try reader.integer(as: UInt8.self) {
             case 1: self = .take(try reader.string(), by: try reader.string())
             case 2: self = .leave(try reader.string())
@@ -32,34 +32,34 @@ struct HallByHand: StateMachine, WireCodable {
         }
     }
 
-    struct Reply: WireCodable {
+    package struct Reply: WireCodable {
         var isDone: Bool
-        init(_ isDone: Bool) { self.isDone = isDone }
-        func encode(into buffer: inout ByteBuffer) { buffer.writeBool(isDone) }
-        init(from reader: inout WireReader) throws(WireError) { isDone = try reader.bool() }
+        package init(_ isDone: Bool) { self.isDone = isDone }
+        package func encode(into buffer: inout ByteBuffer) { buffer.writeBool(isDone) }
+        package init(from reader: inout WireReader) throws(WireError) { isDone = try reader.bool() }
     }
 
     private var taken: [String: String] = [:]
 
-    init(configuration: MachineConfiguration) {}
+    package init(configuration: MachineConfiguration) {}
 
-    mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
+    package mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
         switch command {
         case .take(let seat, let name): Reply(taken.updateValue(name, forKey: seat) == nil)
         case .leave(let seat): Reply(taken.removeValue(forKey: seat) != nil)
         }
     }
 
-    func answer(_ query: Nothing, at context: QueryContext) -> Int64 { Int64(taken.count) }
+    package func answer(_ query: Nothing, at context: QueryContext) -> Int64 { Int64(taken.count) }
 
-    func encode(into buffer: inout ByteBuffer) {
+    package func encode(into buffer: inout ByteBuffer) {
         buffer.writeList(taken.sorted { $0.key < $1.key }) { buffer, entry in
             buffer.writeText(entry.key)
             buffer.writeText(entry.value)
         }
     }
 
-    init(from reader: inout WireReader) throws(WireError) {
+    package init(from reader: inout WireReader) throws(WireError) {
         let entries = try reader.list(limit: 1_000_000) { (reader) throws(WireError) -> (String, String) in
             (try reader.string(), try reader.string())
         }
@@ -68,22 +68,22 @@ struct HallByHand: StateMachine, WireCodable {
 }
 
 /// Without any.
-struct CodableHall: CodableMachine {
-    enum Command: FlotillaCodable {
+package struct CodableHall: CodableMachine {
+    package enum Command: FlotillaCodable {
         case take(String, by: String)
         case leave(String)
     }
 
     private var taken: [String: String] = [:]
 
-    init(configuration: MachineConfiguration) {}
+    package init(configuration: MachineConfiguration) {}
 
-    mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Bool {
+    package mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Bool {
         switch command {
         case .take(let seat, let name): taken.updateValue(name, forKey: seat) == nil
         case .leave(let seat): taken.removeValue(forKey: seat) != nil
         }
     }
 
-    func answer(_ query: Nothing, at context: QueryContext) -> Int64 { Int64(taken.count) }
+    package func answer(_ query: Nothing, at context: QueryContext) -> Int64 { Int64(taken.count) }
 }
