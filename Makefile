@@ -4,7 +4,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .PHONY: help build test test-debug lint format demo cluster bench bench-peers bench-check bench-codecs benchmarks \
 	simulate simulate-coverage mutants chaos compose-test programs package install clean \
-	test-sources test-build test-clocked test-worlds test-pieces test-outside
+	test-sources test-build test-suites test-worlds test-pieces test-outside
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs \
 	Benchmarks/Halls
@@ -22,8 +22,8 @@ CLOCKED := FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaContro
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
 # How the package in Benchmarks is built.
 PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
-# Makes two targets at a time. What each prints follows when it has ended.
-BESIDE = $(MAKE) --no-print-directory --jobs=2 --output-sync=recurse
+# Makes two targets at a time.
+BESIDE = $(MAKE) --no-print-directory --jobs=2
 
 help: ## lists the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
@@ -46,8 +46,7 @@ else
 test: ## builds and tests everything, as a change must before it lands (FILTER=KernelTests: one part)
 	ops/need-packages $(LIBRARIES) $(TOOLS) valgrind
 	$(BESIDE) test-sources test-build
-	ops/run-tests --skip EndToEndTests $(CLOCKED:%=--skip %)
-	$(BESIDE) test-clocked test-worlds test-pieces test-outside
+	$(BESIDE) --output-sync=recurse test-suites test-worlds test-pieces test-outside
 endif
 
 # The parts of `test`. Those with `nice` take the processor time that tests leave while they wait for clocks.
@@ -57,7 +56,8 @@ test-sources: lint
 test-build:
 	ops/build-tests
 
-test-clocked:
+test-suites:
+	ops/run-tests --skip EndToEndTests $(CLOCKED:%=--skip %)
 	ops/run-clocked-tests $(CLOCKED)
 	ops/run-tests --filter EndToEndTests
 
