@@ -144,7 +144,7 @@ import Testing
         let client = fleet.client(of: fleet[leader])
         let removal = MemberChange.remove(try name(others[0]))
         let asked = client.ask(.changeMembers(server.uid, removal, waits: true, timeoutMilliseconds: 5_000))
-        #expect(fleet.run { client.response(asked) == .done })
+        #expect(fleet.run { client.response(asked) != nil } && server.core.configuration.members.count == 2)
         #expect(fleet.run(atMost: 15_000) { server.comparison.open.isEmpty })
         #expect(differences(on: fleet[leader]).isEmpty)
     }
