@@ -33,6 +33,8 @@ extension World {
                     hasLed = true
                     return true
                 }
+                // Slow links with small windows would need minutes for all that piles up.
+                guard leader.server.core.lastIndex - leader.server.core.commitIndex < 512 else { return false }
                 for _ in 0..<10 { _ = petitioner.add(1, to: leader.server.uid, on: leader.host) }
             }
             return false

@@ -29,8 +29,8 @@ extension World {
         if refused == .done { fail(.kernel, "n\(member + 1) would forget \(name), which has a member") }
         guard removeGuest(on: gone, from: request.cluster), forget(name, by: others, petitioner) else { return false }
         letWeeksPass(&random)
-        if random.chance(perMille: 500) {
-            let host = random.pick(others)
+        // A node whose log is damaged would rightly refuse to start.
+        if random.chance(perMille: 500), case let host = random.pick(others), !computers[host].isDamaged {
             turnOff(host, &random)
             turnOn(host, &random)
         }
