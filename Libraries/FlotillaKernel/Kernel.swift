@@ -248,7 +248,7 @@ public final class Kernel {
     var isFull = false
     /// Bytes of entries in memory, and of commands that wait with low priority.
     var memoryBytes = 0
-    /// The bytes of the commands that were last refused for want of memory; 0 once the node has room again.
+    /// The bytes of the commands that were last refused for want of memory; 0 once there is room for any.
     var bytesRefusedForMemory = 0
     /// Background jobs that have not ended, by their numbers.
     var jobs: [UInt64: (server: ServerUID, work: PendingJob)] = [:]

@@ -59,10 +59,12 @@ extension Kernel {
                 .busy, "more than \(Limits.openCommandBytesPerConnection) bytes are open on this connection")
         }
         if memoryBytes + bytes > configuration.memoryTableBytes {
-            bytesRefusedForMemory = bytes
+            // Flushes free only what is above half of the limit, so no other node need have room for more than that.
+            if bytes <= configuration.memoryTableBytes / 2 { bytesRefusedForMemory = bytes }
             return FlotillaError(
                 .busy, "memory-table-max-bytes (\(configuration.memoryTableBytes)) is reached on \(identity.name)")
         }
+        bytesRefusedForMemory = 0
         if walStatus.limitReached {
             return FlotillaError(.busy, "wal-max-total-bytes is reached on \(identity.name)")
         }

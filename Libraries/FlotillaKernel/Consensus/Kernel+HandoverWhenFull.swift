@@ -18,10 +18,9 @@ extension Kernel {
     private var reasonForNoRoom: String? {
         if walStatus.diskFull { return "the disk of the write-ahead log is full" }
         if walStatus.limitReached { return "wal-max-total-bytes is reached" }
-        // Commands are refused before memory reaches the limit, and long ones far before it. But flushes free only what
-        // is above half of the limit, so no other node would have room for more than that.
+        // Commands are refused before memory reaches the limit, and long ones far before it.
         let limit = configuration.memoryTableBytes
-        let needed = min(max(limit / 16, bytesRefusedForMemory), limit / 2)
+        let needed = max(limit / 16, bytesRefusedForMemory)
         return memoryBytes > limit - needed ? "memory-table-max-bytes is reached" : nil
     }
 

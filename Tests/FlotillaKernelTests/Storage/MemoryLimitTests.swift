@@ -90,6 +90,17 @@ import Testing
         #expect(fleet.run { !fleet[1].kernel.isFull })
     }
 
+    @Test func `a node that refuses a long command and takes a short one is not full`() throws {
+        let fleet = try fleet()
+        let (servers, client) = (try servers(1, fleet), fleet.client(of: fleet[1]))
+        _ = try fill(servers, client, valueBytes: 150_000)
+        var command = ByteBuffer()
+        KeyValue.Command.put(KeyValue.Key("key"), ByteBuffer(), ifIndex: nil).encode(into: &command)
+        let number = client.submit([command], to: servers[0])[0]
+        fleet.run(milliseconds: 3_000)
+        #expect(client.rejections[number] == nil && !fleet[1].kernel.isFull)
+    }
+
     @Test func `a command that is longer than the limit does not make a node full`() throws {
         let fleet = try fleet()
         #expect(try fill(try servers(1, fleet), fleet.client(of: fleet[1]), valueBytes: Self.bound) == 0)
