@@ -251,14 +251,20 @@ extension PosixFileSystem {
         var names: [String] = []
         errno = 0
         while let entry = readdir(directory) {
-            let name = withUnsafeBytes(of: entry.pointee.d_name) { bytes in
-                String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
-            }
+            let name = Self.name(of: entry)
             if name != ".", name != ".." { names.append(name) }
             errno = 0
         }
         guard errno == 0 else { throw SystemError(number: errno) }
         return names.sorted()
+    }
+
+    /// Reads the name in place. An entry ends with its name, so a copy of all 256 bytes of `d_name` could read past the memory
+    /// of the directory.
+    package static func name(of entry: UnsafeMutablePointer<dirent>) -> String {
+        withUnsafeBytes(of: &entry.pointee.d_name) { bytes in
+            String(decoding: bytes.prefix { $0 != 0 }, as: UTF8.self)
+        }
     }
 
     private func room(of path: String) throws(SystemError) -> FileValue {

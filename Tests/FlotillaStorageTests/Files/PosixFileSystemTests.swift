@@ -16,6 +16,18 @@ import Testing
 
     private let files = AsyncFiles()
 
+    /// The C library puts entries one behind the other, each only as long as its name needs.
+    @Test func `a name is read from a directory entry behind which the memory ends`() throws {
+        let page = sysconf(Int32(_SC_PAGESIZE))
+        let pages = try #require(mmap(nil, 2 * page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0))
+        try #require(pages != MAP_FAILED && mprotect(pages + page, page, PROT_NONE) == 0)
+        defer { munmap(pages, 2 * page) }
+        let entry = pages + page - 24
+        let offset = try #require(MemoryLayout<dirent>.offset(of: \.d_name))
+        (entry + offset).copyMemory(from: "1359", byteCount: 5)
+        #expect(PosixFileSystem.name(of: entry.assumingMemoryBound(to: dirent.self)) == "1359")
+    }
+
     @Test func `written bytes are read back`() async throws {
         let directory = try Directory()
         let path = directory.path + "/file"
