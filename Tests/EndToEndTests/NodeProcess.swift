@@ -77,12 +77,7 @@ final class NodeProcess: Sendable {
                 ? [name, "127.0.0.1:\(port)", dataDirectory.path()] + peers.map { "\($0.0)=127.0.0.1:\($0.1)" }
                 : ["--name", name, "--listen", "127.0.0.1:\(port)", "--data-dir", dataDirectory.path()]
                     + peers.flatMap { ["--peer", "\($0.0)=127.0.0.1:\($0.1)"] } + flags)
-        try Data().write(to: output)
-        let handle = try FileHandle(forWritingTo: output)
-        process.standardOutput = handle
-        process.standardError = handle
-        process.standardInput = FileHandle.nullDevice
-        try process.run()
+        try process.run(output: output)
         self.process = Mutex(process)
     }
 
@@ -140,15 +135,11 @@ func run(_ program: String, _ arguments: [String]) async throws -> ToolResult {
     try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
     defer { try? FileManager.default.removeItem(at: directory) }
     let files = (output: directory.appending(path: "out"), error: directory.appending(path: "err"))
-    for file in [files.output, files.error] { try Data().write(to: file) }
     let process = Process()
     process.executableURL = Binaries.path(program)
     process.arguments = arguments
     process.environment = FleetCertificates.environment(of: program, arguments)
-    process.standardOutput = try FileHandle(forWritingTo: files.output)
-    process.standardError = try FileHandle(forWritingTo: files.error)
-    process.standardInput = FileHandle.nullDevice
-    try process.run()
+    try process.run(output: files.output, errors: files.error)
     let box = Mutex(process)
     _ = try await eventually(within: 120, "the end of \(program) \(arguments)") {
         box.withLock { $0.isRunning } ? nil : true

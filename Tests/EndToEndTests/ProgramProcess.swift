@@ -20,12 +20,7 @@ final class ProgramProcess: Sendable {
         process.executableURL = Binaries.path(program)
         process.arguments = arguments
         process.environment = FleetCertificates.environment(of: program, arguments)
-        try Data().write(to: output)
-        let handle = try FileHandle(forWritingTo: output)
-        process.standardOutput = handle
-        process.standardError = handle
-        process.standardInput = FileHandle.nullDevice
-        try process.run()
+        try process.run(output: output)
         self.process = Mutex(process)
     }
 

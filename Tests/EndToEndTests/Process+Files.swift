@@ -1,0 +1,19 @@
+import Foundation
+
+extension Process {
+    /// Starts the program without input. It prints into new files; its errors go to `output` unless they have their own.
+    ///
+    /// The files are closed here, since Foundation would keep them open for ever. With more than 1,350 open files the next
+    /// start of a program can crash: Swift 6.3 reads past the end of its listing of `/proc/self/fd`.
+    func run(output: URL, errors: URL? = nil) throws {
+        let handles = try [output, errors].compactMap(\.self).map { file in
+            try Data().write(to: file)
+            return try FileHandle(forWritingTo: file)
+        }
+        defer { for handle in handles { try? handle.close() } }
+        standardInput = FileHandle.nullDevice
+        standardOutput = handles.first
+        standardError = handles.last
+        try run()
+    }
+}

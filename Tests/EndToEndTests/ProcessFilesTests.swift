@@ -1,0 +1,15 @@
+import Foundation
+import Testing
+
+/// These tests start hundreds of programs from one process.
+@Suite struct ProcessFilesTests {
+    @Test func `a program that was run leaves no file open in the tests`() async throws {
+        let result = try await run("/bin/readlink", ["/proc/self/fd/1", "/proc/self/fd/2"])
+        let files = result.output.split(separator: "\n")
+        try #require(files.count == 2)
+        let open = try FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd").compactMap { number in
+            try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/fd/\(number)")
+        }
+        #expect(open.filter { path in files.contains { path.hasPrefix($0) } } == [])
+    }
+}
