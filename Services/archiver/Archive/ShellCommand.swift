@@ -1,35 +1,22 @@
+import FlotillaControl
 import Foundation
 
 /// A command of the operator's, run by the shell.
 struct ShellCommand {
+    /// How long a command has to end when the archiver stops.
+    private static let grace = Duration.seconds(5)
+
     let text: String
 
-    /// Runs it to its end. What it prints goes to standard error. A task that is cancelled ends the command, too.
+    /// Runs it to its end. It gets no input, and what it prints goes to standard error. A task that is cancelled ends the
+    /// command, too.
     ///
     /// - Parameter variables: what its environment has beside that of this process.
     /// - Returns: its exit status, or the number of the signal that ended it plus 128.
-    func run(with variables: [String: String]) async throws -> Int32 {
-        let process = Process()
-        process.executableURL = URL(filePath: "/bin/sh")
-        process.arguments = ["-c", text]
-        process.environment = ProcessInfo.processInfo.environment.merging(variables) { _, new in new }
-        process.standardInput = FileHandle.nullDevice
-        process.standardOutput = FileHandle.standardError
-        return try await withTaskCancellationHandler {
-            try await withCheckedThrowingContinuation { continuation in
-                process.terminationHandler = { ended in
-                    let isSignal = ended.terminationReason == .uncaughtSignal
-                    continuation.resume(returning: ended.terminationStatus + (isSignal ? 128 : 0))
-                }
-                do { try process.run() } catch {
-                    process.terminationHandler = nil
-                    return continuation.resume(throwing: error)
-                }
-                // The handler below has found nothing to end if the task was cancelled before this.
-                if Task.isCancelled { process.terminate() }
-            }
-        } onCancel: {
-            if process.isRunning { process.terminate() }
-        }
+    func run(with variables: [String: String]) async throws(ControlFailure) -> Int32 {
+        let child = try ChildProcess(
+            ["/bin/sh", "-c", #"exec /bin/sh -c "$1" </dev/null >&2"#, "sh", text],
+            environment: ProcessInfo.processInfo.environment.merging(variables) { _, new in new })
+        return await child.ended(grace: Self.grace)
     }
 }

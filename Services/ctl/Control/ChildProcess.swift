@@ -12,7 +12,8 @@ import Synchronization
 /// A program that runs with the input and the output of this one.
 ///
 /// Foundation's `Process` would not do: it puts each program into the background of the terminal, where none can read from it.
-final class ChildProcess: Sendable {
+/// In Swift 6.3 it can also crash a process that has more than 1,350 files open.
+package final class ChildProcess: Sendable {
     private let number: pid_t
     /// At a terminal the child belongs to the same group as this process: the terminal sends its signals to both, and lets both
     /// read. Otherwise it has one of its own, which can be ended with all that it has started.
@@ -23,7 +24,7 @@ final class ChildProcess: Sendable {
     /// Starts a program.
     ///
     /// - Throws: `ControlFailure` with status 126 or 127, as shells have them, when it can't be run.
-    init(_ command: [String], environment: [String: String]) throws(ControlFailure) {
+    package init(_ command: [String], environment: [String: String]) throws(ControlFailure) {
         hasOwnGroup = isatty(STDIN_FILENO) == 0
         Self.closeOnStart()
         var number: pid_t = 0
@@ -40,10 +41,19 @@ final class ChildProcess: Sendable {
         self.number = number
     }
 
-    /// Waits until the program has ended.
+    /// Waits until the program has ended. A task that is cancelled ends the program.
     ///
+    /// - Parameter grace: how long the program has between SIGTERM and SIGKILL.
     /// - Returns: its status; 128 and the signal's number where a signal has ended it.
-    func ended() async -> Int32 {
+    package func ended(grace: Duration) async -> Int32 {
+        await withTaskCancellationHandler {
+            await status()
+        } onCancel: {
+            end(within: grace)
+        }
+    }
+
+    private func status() async -> Int32 {
         await withCheckedContinuation { continuation in
             // It does nothing but wait, for as long as the program runs.
             Thread.detachNewThread { [self] in
@@ -67,7 +77,7 @@ final class ChildProcess: Sendable {
     }
 
     /// Has the program end, and ends it when that takes too long.
-    func end(within grace: Duration) {
+    private func end(within grace: Duration) {
         send(SIGTERM)
         // One that is stopped could not hear it.
         send(SIGCONT)

@@ -24,11 +24,7 @@ final class LockedProgram: Sendable {
         environment["FLOTILLA_LOCK_TOKEN"] = "\(token)"
         let child = try ChildProcess(command, environment: environment)
         self.child.withLock { $0 = child }
-        return await withTaskCancellationHandler {
-            await child.ended()
-        } onCancel: {
-            child.end(within: grace)
-        }
+        return await child.ended(grace: grace)
     }
 
     /// Passes a signal on.

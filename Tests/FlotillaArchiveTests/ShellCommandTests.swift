@@ -1,0 +1,22 @@
+import Testing
+
+@testable import FlotillaArchive
+
+/// How the archiver runs a command of the operator's.
+@Suite(.timeLimit(.minutes(1))) struct ShellCommandTests {
+    @Test(arguments: [("exit 0", 0), ("exit $STATUS", 7), ("kill -9 $$", 137)] as [(String, Int32)])
+    func `a command ends with the status that a shell would give`(text: String, status: Int32) async throws {
+        #expect(try await ShellCommand(text: text).run(with: ["STATUS": "7"]) == status)
+    }
+
+    @Test func `a command gets no input and prints to standard error`() async throws {
+        let text = "[ /dev/stdin -ef /dev/null ] && [ /dev/stdout -ef /dev/stderr ]"
+        #expect(try await ShellCommand(text: text).run(with: [:]) == 0)
+    }
+
+    @Test func `a cancelled task ends its command`() async throws {
+        let task = Task { try await ShellCommand(text: "exec sleep 3600").run(with: [:]) }
+        task.cancel()
+        #expect(try await task.value == 128 + 15)
+    }
+}
