@@ -153,7 +153,7 @@ struct BenchTests {
         #expect(pace.next(after: start + .milliseconds(45)) == start + .milliseconds(50), "five wait for room")
         for place in 0..<5 { #expect(pace.take() == start + .milliseconds(Int64(place) * 10)) }
         #expect(pace.due(by: start + .milliseconds(45)) == 0)
-        #expect(pace.next == start + .milliseconds(50))
+        #expect(pace.take() == start + .milliseconds(50))
     }
 
     @Test("What found no room is submitted first the next time, and what ends outside of the window is not counted")

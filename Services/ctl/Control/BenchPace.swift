@@ -12,9 +12,6 @@ struct BenchPace: Sendable {
     /// Has the first operation be due.
     mutating func begin(at now: NIODeadline) { began = now }
 
-    /// When the next operation is due.
-    var next: NIODeadline { time(of: taken) }
-
     /// When the first operation is due that is not due yet.
     func next(after now: NIODeadline) -> NIODeadline { time(of: taken + due(by: now)) }
 
@@ -29,6 +26,6 @@ struct BenchPace: Sendable {
     /// Takes the next operation; returns when it is, or was, due.
     mutating func take() -> NIODeadline {
         defer { taken += 1 }
-        return next
+        return time(of: taken)
     }
 }
