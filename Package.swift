@@ -58,10 +58,15 @@ let hot = swift + (isTested ? [] : unchecked)
 // The libraries do the work in tests too. All else is compiled in less than half the time if it is not optimised for them.
 let outer = swift + (isTested ? [.unsafeFlags(["-Onone"], .when(configuration: .release))] : [])
 
+// ops/simulate-coverage names the libraries whose lines it counts. The simulator is much slower if all of it counts.
+let counted = Context.environment["FLOTILLA_COUNTED"]?.split(separator: " ").map(String.init) ?? []
+let counting: [SwiftSetting] = [.unsafeFlags(["-profile-generate", "-profile-coverage-mapping"])]
+
 /// A library of `Libraries`. One that every command passes, on a node or in a simulated world, is hot.
 func library(_ name: String, _ dependencies: [Target.Dependency], isHot: Bool = false) -> Target {
     .target(
-        name: name, dependencies: dependencies, path: "Libraries/\(name)", swiftSettings: isHot ? hot : swift)
+        name: name, dependencies: dependencies, path: "Libraries/\(name)",
+        swiftSettings: (isHot ? hot : swift) + (counted.contains(name) ? counting : []))
 }
 
 /// A library that is part of a service, of an example or of the tests.
