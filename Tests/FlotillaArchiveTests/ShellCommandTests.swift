@@ -1,3 +1,4 @@
+import FlotillaControl
 import Testing
 
 @testable import FlotillaArchive
@@ -10,8 +11,10 @@ import Testing
     }
 
     @Test func `a command gets no input and prints to standard error`() async throws {
-        let text = "[ /dev/stdin -ef /dev/null ] && [ /dev/stdout -ef /dev/stderr ]"
-        #expect(try await ShellCommand(text: text).run(with: [:]) == 0)
+        let command = ShellCommand(text: "[ /dev/stdin -ef /dev/null ] && [ /dev/stdout -ef /dev/zero ]")
+        // The streams of the tests may be anything, so a shell gives it known ones.
+        let shell = ["/bin/sh", "-c", #"exec "$@" </dev/urandom >/dev/null 2>/dev/zero"#, "sh"]
+        #expect(try await ChildProcess(shell + command.arguments, environment: [:]).ended(grace: .zero) == 0)
     }
 
     @Test func `a cancelled task ends its command`() async throws {

@@ -3,10 +3,13 @@ import Foundation
 
 /// A command of the operator's, run by the shell.
 struct ShellCommand {
-    /// How long a command has to end when the archiver stops.
-    private static let grace = Duration.seconds(5)
+    /// How long a command has to end when the archiver stops. The systemd unit gives the archiver 30 seconds.
+    private static let grace = Duration.seconds(20)
 
     let text: String
+
+    /// A shell that redirects input and output, and is then replaced by the one that runs the text.
+    var arguments: [String] { ["/bin/sh", "-c", #"exec /bin/sh -c "$1" </dev/null >&2"#, "sh", text] }
 
     /// Runs it to its end. It gets no input, and what it prints goes to standard error. A task that is cancelled ends the
     /// command, too.
@@ -14,9 +17,8 @@ struct ShellCommand {
     /// - Parameter variables: what its environment has beside that of this process.
     /// - Returns: its exit status, or the number of the signal that ended it plus 128.
     func run(with variables: [String: String]) async throws(ControlFailure) -> Int32 {
-        let child = try ChildProcess(
-            ["/bin/sh", "-c", #"exec /bin/sh -c "$1" </dev/null >&2"#, "sh", text],
-            environment: ProcessInfo.processInfo.environment.merging(variables) { _, new in new })
+        let environment = ProcessInfo.processInfo.environment.merging(variables) { _, new in new }
+        let child = try ChildProcess(arguments, environment: environment, readsInput: false)
         return await child.ended(grace: Self.grace)
     }
 }

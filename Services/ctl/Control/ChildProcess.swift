@@ -23,9 +23,10 @@ package final class ChildProcess: Sendable {
 
     /// Starts a program.
     ///
+    /// - Parameter readsInput: whether it may need the terminal, if there is one.
     /// - Throws: `ControlFailure` with status 126 or 127, as shells have them, when it can't be run.
-    package init(_ command: [String], environment: [String: String]) throws(ControlFailure) {
-        hasOwnGroup = isatty(STDIN_FILENO) == 0
+    package init(_ command: [String], environment: [String: String], readsInput: Bool = true) throws(ControlFailure) {
+        hasOwnGroup = !readsInput || isatty(STDIN_FILENO) == 0
         Self.closeOnStart()
         var number: pid_t = 0
         let error = Self.withAttributes(hasOwnGroup: hasOwnGroup) { attributes in
