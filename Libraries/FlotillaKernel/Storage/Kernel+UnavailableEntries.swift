@@ -33,8 +33,9 @@ extension Kernel {
             if isDamaged, case .segment(let order) = repair.subject, compactThrough(index, repair, order, of: server) {
                 return
             }
-            let isSnapshotDue = takeSnapshotBehind(index, of: server)
-            if isDamaged, !isSnapshotDue, isReplaceable(server) {
+            if canSnapshotBehind(index, server) {
+                takeSnapshotIfAhead(server)
+            } else if isDamaged, isReplaceable(server) {
                 return quarantine(server, because: "\(reason), which is damaged here")
             }
             // All other data of the server is intact, and as good as that of the other members.
@@ -69,22 +70,20 @@ extension Kernel {
         return true
     }
 
-    /// Has a snapshot taken, if the machine has applied the entry that no member has. The log can then begin behind the
-    /// entry, and values that were overwritten since the last snapshot are not needed.
+    /// Whether a server can get past an entry that no member has by a snapshot of its own, now or when the entry's value is
+    /// overwritten.
     ///
-    /// - Returns: `false` if a snapshot does not help, or can't be taken.
-    private func takeSnapshotBehind(_ index: LogIndex, of server: HostedServer) -> Bool {
-        guard server.storage.floor.map({ $0.index < server.applied }) ?? true, server.applied >= index,
-            server.hasMachine, server.failure == nil, server.storage.canSnapshot
-        else { return false }
-        if let last = server.storage.unavailableEntry, last.index == index {
-            // A snapshot that is still being written may help. The last one has not.
-            return server.storage.floor.map { $0.index < last.applied } ?? true
-        }
-        server.storage.unavailableEntry = (index, server.applied)
+    /// Such a server is not given up. While the value is live the leader lacks it too, and could not bring up a replacement.
+    private func canSnapshotBehind(_ index: LogIndex, _ server: HostedServer) -> Bool {
+        server.applied >= index && server.hasMachine && server.failure == nil && server.storage.canSnapshot
+    }
+
+    /// Has a snapshot taken if the machine has applied anything since the last one. The log can then begin behind the
+    /// missing entry, and values that were overwritten meanwhile are not needed.
+    private func takeSnapshotIfAhead(_ server: HostedServer) {
+        guard server.storage.floor.map({ $0.index < server.applied }) ?? true else { return }
         server.storage.bytesSinceSnapshot += max(0, bytesToSnapshot(of: server))
         markDirty(server)
-        return true
     }
 
     /// Replaces a repair that gets no replies by the next one: the members that are up may have the entries that this

@@ -45,8 +45,6 @@ package struct ServerStorage {
     /// The repair that is under way, and the one that follows it.
     @Indirect var repair: Repair?
     var nextRepair: WaitingRepair?
-    /// The last entry that no member had and for which a snapshot was wanted, and the index that was applied then.
-    var unavailableEntry: (index: LogIndex, applied: LogIndex)?
     /// When a search for entries that the snapshot needs last ended without any.
     var gapsUnfilledAt: Instant?
     /// The snapshot that is read again at `readRetryAt`, and since when the server has no machine for that reason.
