@@ -4,6 +4,9 @@ import FlotillaWire
 
 /// Certificates, and the access file of the worlds that have one.
 extension World {
+    /// What gives a client every right in an access file.
+    static let allRights = "admin *"
+
     /// Who is on a host, as far as connections show.
     func speaker(on host: Int) -> Speaker {
         if computers.indices.contains(host) { return .certified(.node(computers[host].name)) }
@@ -17,10 +20,11 @@ extension World {
     var accessRules: AccessRules? {
         guard plan.options.hasAccessFile else { return nil }
         var lines = [
-            "client/\(Inquirer.host) admin *", "client/\(Petitioner.host) admin *",
+            "client/\(Inquirer.host) \(Self.allRights)",
             "client/\(Demolisher.host) admin doomed*", "client/\(LockClient.host) write trial*",
             "client/\(Intruder.host) observe *",
         ]
+        if let petitionerRight { lines.append("client/\(Petitioner.host) \(petitionerRight)") }
         for cluster in plan.options.clusters {
             // A cluster that could not be formed gets a longer name.
             let name = "\(cluster.name)*"
@@ -34,12 +38,13 @@ extension World {
         return AccessRules(file: try! AccessFile(lines.joined(separator: "\n")), isEnforced: true)
     }
 
-    /// A node has refused something for want of a right, which only the intruder lacks. It asks too seldom for nodes to leave
-    /// any of its requests out of their logs.
+    /// A node has refused something for want of a right, which only the intruder lacks, and the petitioner in one trial. They
+    /// ask too seldom for nodes to leave any of their requests out of the logs.
     func heardRefusal(_ event: KernelEvent) {
-        guard plan.options.hasAccessFile, case .requestForbidden(let caller, _, isDone: false) = event,
-            caller.speaker == speaker(on: Intruder.host)
-        else { return fail(.kernel, "somebody may not do what the access file allows: \(event)") }
-        report.count("requests of an intruder refused")
+        if plan.options.hasAccessFile, case .requestForbidden(let caller, _, isDone: false) = event {
+            if caller.speaker == speaker(on: Intruder.host) { return report.count("requests of an intruder refused") }
+            if caller.speaker == speaker(on: Petitioner.host), petitionerRight != Self.allRights { return }
+        }
+        fail(.kernel, "somebody may not do what the access file allows: \(event)")
     }
 }

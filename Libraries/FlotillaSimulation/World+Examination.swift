@@ -1,16 +1,8 @@
 import FlotillaStorage
+import Synchronization
 
 /// The doctor's visits at the end: on a disk that nobody has damaged there is nothing wrong, and what is damaged then is found.
 extension World {
-    /// What a doctor says of one disk.
-    ///
-    /// Sendable without a lock because a world lives on one thread.
-    private final class Visit: @unchecked Sendable {
-        var findings: [Finding] = []
-        var failure: StorageError?
-        var isOver = false
-    }
-
     /// Ends all nodes, and has a doctor look at what they leave.
     ///
     /// - Returns: whether that came to an end.
@@ -21,36 +13,46 @@ extension World {
         for computer in computers { computer.retire("a doctor comes") }
         var random = Randomness.of("harm", seed: plan.seed)
         return computers.allSatisfy { computer in
+            report.examinations += 1
             guard let visit = visit(computer) else { return false }
             guard !computer.isDamaged, !computer.disk.counts.hasHarmedFiles else { return true }
-            if let failure = visit.failure {
-                fail(.durability, "the disk of \(computer.name) can't be looked at: \(failure)")
-            }
-            if let problem = visit.findings.first(where: { $0.severity == .problem }) {
+            switch visit {
+            case .failure(let error): fail(.durability, "the disk of \(computer.name) can't be looked at: \(error)")
+            case .success(let findings):
+                guard let problem = findings.first(where: { $0.severity == .problem }) else {
+                    return findsHarm(on: computer, beside: findings, &random)
+                }
                 fail(.durability, "the disk of \(computer.name), which nobody has damaged, has a \(problem): \(states)")
-            }
-            guard let harm = computer.disk.harmAnything(using: &random) else { return true }
-            guard let next = self.visit(computer) else { return false }
-            for finding in next.findings.prefix(3) { note("\(computer.name), where \(harm): \(finding)") }
-            // It does not read files that the next start removes.
-            let isUnneeded = visit.findings.contains { $0.willBeRemoved && harm.contains($0.file) }
-            if next.findings == visit.findings, next.failure == nil, !isUnneeded {
-                fail(.durability, "a doctor finds nothing wrong on the disk of \(computer.name), where \(harm)")
             }
             return true
         }
     }
 
-    private func visit(_ computer: Computer) -> Visit? {
-        let visit = Visit()
-        let doctor = Doctor(dataDirectory: "/data", files: AsyncFiles { computer.disk.mount($0) })
-        Task(executorPreference: executor) {
-            do throws(StorageError) {
-                _ = try await doctor.examine { visit.findings.append($0) }
-            } catch { visit.failure = error }
-            visit.isOver = true
+    /// Damages a disk, and has a doctor look at it again.
+    ///
+    /// - Parameter known: what the doctor has found before.
+    /// - Returns: whether that came to an end.
+    private func findsHarm(on computer: Computer, beside known: [Finding], _ random: inout Randomness) -> Bool {
+        guard let harm = computer.disk.harmAnything(using: &random) else { return true }
+        guard let visit = visit(computer) else { return false }
+        guard case .success(let findings) = visit else { return true }
+        for finding in findings.prefix(3) { note("\(computer.name), where \(harm): \(finding)") }
+        // It does not read files that the next start removes.
+        let isUnneeded = known.contains { $0.willBeRemoved && harm.contains($0.file) }
+        if findings == known, !isUnneeded {
+            fail(.durability, "a doctor finds nothing wrong on the disk of \(computer.name), where \(harm)")
         }
-        report.examinations += 1
-        return advance(for: Self.healLimit) { visit.isOver } ? visit : nil
+        return true
+    }
+
+    /// What a doctor says of a disk; `nil` if that takes too long.
+    func visit(_ computer: Computer) -> Result<[Finding], StorageError>? {
+        runTool(on: computer) { (files) async throws(StorageError) in
+            let findings = Mutex<[Finding]>([])
+            _ = try await Doctor(dataDirectory: "/data", files: files).examine { finding in
+                findings.withLock { $0.append(finding) }
+            }
+            return findings.withLock { $0 }
+        }
     }
 }

@@ -46,7 +46,9 @@ package final class World {
     package var machinesOfNodes: [Int: MachineRegistry] = [:]
     /// The handlers that machines have wanted called.
     private var calls: [HandlerCall] = []
-    private var calledOnce = CalledOnce()
+    private(set) var calledOnce = CalledOnce()
+    /// What the access file gives whoever asks for what trials need; `nil` for nothing.
+    var petitionerRight: String? = World.allRights
     /// What a trial was waiting for last.
     var failedStep = ""
     /// How many trials there were, counting the one that is held.

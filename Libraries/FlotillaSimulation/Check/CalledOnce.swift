@@ -13,6 +13,9 @@ struct CalledOnce {
 
     private var lives: [Key: Int] = [:]
 
+    /// Whether a server has had any handler called.
+    func hasCalled(_ server: ServerUID) -> Bool { lives.keys.contains { $0.server == server } }
+
     /// Takes note of a call.
     ///
     /// - Returns: what is wrong with it, if anything.

@@ -4,7 +4,7 @@ import FlotillaStorage
 extension SimulatedDisk {
     private static func isOfServers(_ path: String) -> Bool { path.contains("/servers/") }
 
-    private static func isRead(_ path: String) -> Bool { path.hasSuffix(".seg") || path.hasSuffix(".snap") }
+    static func isRead(_ path: String) -> Bool { path.hasSuffix(".seg") || path.hasSuffix(".snap") }
 
     /// How much longer than usual an operation takes.
     func extraTime(for job: DiskJob) -> UInt64 {
@@ -71,33 +71,5 @@ extension SimulatedDisk {
     package func loseFile(_ path: String) {
         names.lose(path)
         counts.lostFiles += 1
-    }
-
-    /// Damages whatever it may be, in a way that can be found.
-    ///
-    /// - Returns: what was done, for people; `nil` when there is nothing to damage.
-    func harmAnything(using random: inout Randomness) -> String? {
-        let small = names.files.filter { path, file in
-            !Self.isRead(path) && !Self.isLogFile(path) && !path.hasSuffix(".tmp") && file.cached.count > 12
-        }
-        switch random.number(0...6) {
-        case 0, 1: return damageAtRest(random.pick(DiskDamage.allCases), using: &random)
-        case 2, 3: return damageServerFile(using: &random)
-        case 4: return spoilServerFile(using: &random)
-        case 5:
-            guard !small.isEmpty else { return nil }
-            let (path, file) = random.pick(small)
-            // Of the minor version before that nothing depends.
-            let place = random.number(12...file.cached.count - 1)
-            flipBit(path, offset: place, bit: random.number(0...7))
-            return "a bit of byte \(place) of \(path) flipped"
-        default:
-            // Nobody can miss the note of what is approved: the first release makes none.
-            let needed = small.filter { $0.path != "/data/approved" }
-            guard !needed.isEmpty else { return nil }
-            let path = random.pick(needed).path
-            loseFile(path)
-            return "\(path) is gone"
-        }
     }
 }

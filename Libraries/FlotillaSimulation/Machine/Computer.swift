@@ -21,6 +21,8 @@ package final class Computer {
     package internal(set) var isRefusing = false
     /// Whether its disk is an old copy, which has forgotten what the node has promised since: nobody may let it take part.
     var isOldCopy = false
+    /// Whether its node lets clusters run only the versions of machines that an operator has approved.
+    var waitsForApprovals = false
     /// How many processes it has seen.
     package private(set) var lives = 0
 

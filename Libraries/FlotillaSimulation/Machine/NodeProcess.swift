@@ -122,8 +122,10 @@ package final class NodeProcess: Party, @unchecked Sendable {
             recovered, on: computer.number, node: directory.nodeID, incarnation: directory.incarnation)
         let identity = Hello.Node(
             id: directory.nodeID, name: computer.name, incarnation: directory.incarnation, address: computer.address)
+        var configuration = world.plan.options.kernelConfiguration
+        if computer.waitsForApprovals { configuration.machineUpgrade = .manual }
         kernel = Kernel(
-            identity: identity, start: directory.start, configuration: world.plan.options.kernelConfiguration,
+            identity: identity, start: directory.start, configuration: configuration,
             registry: world.machinesOfNodes[computer.number] ?? world.machines
                 ?? world.ledger.machines(of: computer.number, highest: highestVersion, without: absentMachine),
             seeds: world.computers.map { ($0.name, $0.addressInSettings) }, recovered: recovered,
@@ -181,6 +183,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
         phase = .stopping
         tellTime()
         kernel.stop()
+        kernel.refuseReads()
         _ = kernel.endTurn()
         world.checker.look(at: kernel, on: computer.number)
         kernel.sayGoodbye()
@@ -261,6 +264,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
     }
 
     /// Lets an operator do something with the kernel, unless nothing can be done with it at the moment.
+    @discardableResult
     func act<Result>(_ body: (Kernel) -> Result) -> Result? {
         guard isServing, !computer.isPaused, let kernel else { return nil }
         tellTime()

@@ -218,7 +218,8 @@ extension WorldOptions {
         hasInquirer = asking.chance(perMille: 600)
         hasDoctor = asking.chance(perMille: 250)
         var guarding = Randomness.of("access file", seed: seed)
-        hasAccessFile = guarding.chance(perMille: 200)
+        hasAccessFile = guarding.chance(perMille: 200) || trial == .lostRights
+        if hasAccessFile, trial == nil { trials += Trial.drawForRights(seed: seed) }
     }
 
     /// Three of ten worlds are there for trials: little happens in them before.

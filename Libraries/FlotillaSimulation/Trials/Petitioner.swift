@@ -86,6 +86,11 @@ final class Petitioner: ClientConnectionOwner {
     /// Asks a server for what its counter says.
     func total(of server: ServerUID, on node: Int) -> UInt64 { query(server, on: node, .consistent) { _ in } }
 
+    /// Asks a server for the list that numbers are appended to.
+    func list(in server: ServerUID, on node: Int) -> UInt64 {
+        query(server, on: node, .consistent) { AppendList.Query(key: 0).encode(into: &$0) }
+    }
+
     /// Asks a member of a store for a value, whatever others know.
     func value(
         ofKey key: Int, in server: ServerUID, on node: Int, _ consistency: QueryConsistency = .local
@@ -131,7 +136,17 @@ final class Petitioner: ClientConnectionOwner {
         return item.value.getInteger(at: item.value.readerIndex, endianness: .little) ?? 0
     }
 
-    /// The same as a number.
+    /// The number of the command that an entry holds, if that is one of `write` for a store.
+    static func writer(ofEntry entry: ByteBuffer) -> UInt64? {
+        var body = entry
+        body.moveReaderIndex(forwardBy: EntryHeader.byteCount)
+        guard let prefix = body.withUnsafeReadableBytes({ CommandPrefix.length(in: $0) }) else { return nil }
+        body.moveReaderIndex(forwardBy: prefix)
+        guard case .put(_, let value, _)? = try? KeyValue.Command(wholePiece: body) else { return nil }
+        return value.getInteger(at: value.readerIndex, endianness: .little)
+    }
+
+    /// What a command or a query has given, as a number.
     func number(_ number: UInt64) -> Int64? {
         answers[number].flatMap { $0.getInteger(at: $0.readerIndex, endianness: .little) }
     }

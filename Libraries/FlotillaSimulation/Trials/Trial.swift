@@ -31,6 +31,13 @@ package struct Trial: Equatable, Sendable {
         case rivals = "members go on alone without knowing of each other, and one history is kept"
         case handovers = "a machine has effects while its leader hands over"
         case coveredRepair = "a segment is damaged of which a snapshot covers the beginning"
+        case keptData = "a cluster is deleted, and what its nodes keep of it is read"
+        case lostValue = "a value is damaged on all members, and then written again"
+        case approvals = "a new version of a machine waits for an operator's approval"
+        case memberEffects = "a machine has effects on each of its members"
+        case lostRights = "a client loses its rights while it is connected"
+        case ownReads = "applications read the machines of their own nodes while the leader changes"
+        case mistakes = "an operator asks for what makes no sense"
 
         /// What it is called in commands.
         package var name: String { "\(self)" }
@@ -57,6 +64,11 @@ package struct Trial: Equatable, Sendable {
     /// What slow disks and long logs lead to. Those that are quick come twice.
     private static let kindsForDisks: [Kind] = [.lateFlush, .stalledDisk, .longBookkeeping, .lateFlush, .stalledDisk]
 
+    /// What faults never lead to. These trials need no luck, so few worlds hold them.
+    private static let kindsForFeatures: [Kind] = [
+        .keptData, .lostValue, .approvals, .memberEffects, .ownReads, .mistakes,
+    ]
+
     /// The trials of a seed: one in more than half of all worlds, and more where a world has little else.
     ///
     /// - Parameter kind: the only kind there is to be, in every world; `nil` for any.
@@ -82,7 +94,15 @@ package struct Trial: Equatable, Sendable {
         let forHandovers = draw(from: [.handovers], perMille: 60, &random)
         random = Randomness.of("trial of repairs", seed: seed)
         let forRepairs = draw(from: [.coveredRepair], perMille: 40, &random)
-        return forHandovers + forRepairs + forDisks + forOperators + forLocks + forTransfers + forRivals
+        random = Randomness.of("trial of features", seed: seed)
+        let forFeatures = draw(from: kindsForFeatures, perMille: 120, &random)
+        return forHandovers + forRepairs + forDisks + forOperators + forLocks + forTransfers + forRivals + forFeatures
+    }
+
+    /// One more in some of the worlds that have an access file.
+    static func drawForRights(seed: UInt64) -> [Trial] {
+        var random = Randomness.of("trial of rights", seed: seed)
+        return draw(from: [.lostRights], perMille: 100, &random)
     }
 
     private static func draw(from kinds: [Kind], perMille: Int, _ random: inout Randomness) -> [Trial] {

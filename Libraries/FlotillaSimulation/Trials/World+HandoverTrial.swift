@@ -48,7 +48,7 @@ extension World {
     /// Opens a session and has it append a number, for which the machine monitors it.
     ///
     /// - Returns: `nil` if the server has lost its leadership meanwhile.
-    private func monitoredSession(of leader: HostedServer, on host: Int, _ petitioner: Petitioner) -> UInt64? {
+    func monitoredSession(of leader: HostedServer, on host: Int, _ petitioner: Petitioner) -> UInt64? {
         let asked = petitioner.ask(.openSession(leader.uid, home: nil, timeoutMilliseconds: 3_000), of: host)
         _ = advance(for: 3_000_000_000) { petitioner.response(asked) != nil }
         guard case .sessionOpened(let opened)? = petitioner.response(asked) else { return nil }

@@ -53,6 +53,13 @@ extension World {
         case .rivals: tryRivals(nodes, petitioner, &random)
         case .handovers: tryHandovers(nodes, petitioner, &random)
         case .coveredRepair: tryCoveredRepair(nodes, petitioner, &random)
+        case .keptData: tryKeptData(nodes, petitioner, &random)
+        case .lostValue: tryLostValue(nodes, petitioner, &random)
+        case .approvals: tryApprovals(nodes, petitioner, &random)
+        case .memberEffects: tryMemberEffects(nodes, petitioner, &random)
+        case .lostRights: tryLostRights(nodes, petitioner, &random)
+        case .ownReads: tryOwnReads(nodes, petitioner, &random)
+        case .mistakes: tryMistakes(nodes, petitioner, &random)
         }
     }
 
@@ -185,7 +192,7 @@ extension World {
 
 extension FlotillaError {
     /// Whether the same may be done in a moment.
-    fileprivate var isOfNow: Bool {
+    var isOfNow: Bool {
         switch code {
         case .busy, .timeout, .unreachable, .noLeader, .notLeader, .transferring, .shuttingDown,
             .clusterChangeNotPermitted:

@@ -1,0 +1,97 @@
+/// Damage that a doctor must find.
+extension SimulatedDisk {
+    /// The length of a log file's header.
+    private static let blockBytes = 4_096
+
+    /// Damages whatever it may be, in a way that can be found.
+    ///
+    /// - Returns: what was done, for people; `nil` when there is nothing to damage.
+    func harmAnything(using random: inout Randomness) -> String? {
+        switch random.number(0...11) {
+        case 0, 1: damageAtRest(random.pick(DiskDamage.allCases), using: &random)
+        case 2, 3: damageServerFile(using: &random)
+        case 4: spoilServerFile(using: &random)
+        case 5: flipSmallFile(using: &random)
+        case 6: loseSmallFile(using: &random)
+        case 7: cutServerFile(using: &random)
+        case 8: loseIdentities(using: &random)
+        case 9: addForeignFile(using: &random)
+        default: harmHead(using: &random)
+        }
+    }
+
+    /// A doctor leaves alone what is kept of deleted servers.
+    private var examined: [(path: String, file: DiskFile)] {
+        names.files.filter { !$0.path.hasPrefix("/data/discarded/") && !$0.path.hasSuffix(".tmp") }
+    }
+
+    private var smallFiles: [(path: String, file: DiskFile)] {
+        examined.filter { !Self.isRead($0.path) && !Self.isLogFile($0.path) && $0.file.cached.count > 12 }
+    }
+
+    private func flipSmallFile(using random: inout Randomness) -> String? {
+        guard !smallFiles.isEmpty else { return nil }
+        let (path, file) = random.pick(smallFiles)
+        // Nothing depends on the minor version, which comes before byte 12.
+        let place = random.number(12...file.cached.count - 1)
+        flipBit(path, offset: place, bit: random.number(0...7))
+        return "a bit of byte \(place) of \(path) flipped"
+    }
+
+    private func loseSmallFile(using random: inout Randomness) -> String? {
+        // A doctor accepts a missing file of approvals: the first release makes none.
+        let needed = smallFiles.filter { $0.path != "/data/approved" }
+        guard !needed.isEmpty else { return nil }
+        let path = random.pick(needed).path
+        loseFile(path)
+        return "\(path) is gone"
+    }
+
+    /// As a copy leaves it that was interrupted.
+    private func cutServerFile(using random: inout Randomness) -> String? {
+        let victims = examined.filter { Self.isRead($0.path) && !$0.file.cached.isEmpty }
+        guard !victims.isEmpty else { return nil }
+        let (path, file) = random.pick(victims)
+        let size = random.number(0...file.cached.count - 1)
+        _ = file.cut(to: size)
+        return "\(path) ends after \(size) bytes"
+    }
+
+    /// Takes both files away that say whose the directory is, or the directory of the log with all in it.
+    private func loseIdentities(using random: inout Randomness) -> String {
+        let paths = random.pick([
+            ["/data/node", "/data/wal/owner"], names(in: "/data/wal").map { "/data/wal/\($0)" } + ["/data/wal"],
+        ])
+        for path in paths { loseFile(path) }
+        return "\(paths.joined(separator: ", ")) are gone"
+    }
+
+    private func addForeignFile(using random: inout Randomness) -> String {
+        let path = random.pick(["/data", "/data/wal", "/data/servers"].filter(exists)) + "/notes.txt"
+        names.make(path, .file(makeFile()))
+        return "somebody has made \(path)"
+    }
+
+    /// Damages the beginning of a file, which says what it is: its format version, or its first block.
+    private func harmHead(using random: inout Randomness) -> String? {
+        // Log files that are only prepared hold nothing.
+        let victims = examined.filter { path, file in
+            Self.isLogFile(path) ? file.cached.dropFirst(Self.blockBytes).first ?? 0 != 0 : file.cached.count > 12
+        }
+        guard !victims.isEmpty else { return nil }
+        let (path, file) = random.pick(victims)
+        switch random.number(0...2) {
+        case 0:
+            flipBit(path, offset: 8, bit: 1)
+            return "\(path) has another format version"
+        case 1:
+            file.damage(0..<min(file.cached.count, Self.blockBytes)) {
+                $0.initializeMemory(as: UInt8.self, repeating: 0)
+            }
+            return "the first block of \(path) is empty"
+        default:
+            file.spoil(0)
+            return "the first sector of \(path) can't be read any more"
+        }
+    }
+}

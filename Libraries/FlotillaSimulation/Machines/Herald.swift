@@ -1,0 +1,63 @@
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaWire
+import NIOCore
+
+/// A counter without snapshots whose commands have effects on each member. Version 1 can also subtract.
+struct Herald: StateMachine {
+    static let versions: ClosedRange<MachineVersion> = 0...1
+
+    /// The most nodes that a world has.
+    private static let nodes: UInt64 = 7
+
+    /// How many commands it has applied that members have appended.
+    static let echoesName = "herald_echoes"
+
+    /// It halts with this if a node has carried out an effect that is over a limit.
+    private struct NotDropped: Error {}
+
+    private var sum: Int64 = 0
+    private var echoes: UInt64 = 0
+
+    init(configuration: MachineConfiguration) {}
+
+    static func readCommand(
+        from reader: inout WireReader, at version: MachineVersion
+    ) throws(WireError) -> Counter.Command {
+        let command = try Counter.Command(from: &reader)
+        guard command.amount >= 0 || version > 0 else { throw WireError(.malformed, "version 0 can't subtract") }
+        return command
+    }
+
+    /// Each member calls a handler with the index of the command, and appends a command that adds nothing.
+    mutating func apply(_ command: Counter.Command, at context: ApplyContext, effects: inout Effects) throws -> Int64 {
+        guard command.annotation.readableBytes == 0 else { throw NotDropped() }
+        guard command.amount != 0 else {
+            echoes += 1
+            return sum
+        }
+        sum &+= command.amount
+        for node in (1...Self.nodes).map(ListErrands.name) {
+            effects.call("heard", Int64(context.index.rawValue), on: node)
+            effects.readLog([context.index], on: node) { _, effects in
+                effects.append(Counter.Command(amount: 0))
+                Self.wantTooMuch(&effects)
+            }
+        }
+        return sum
+    }
+
+    /// Both are over a limit, so nodes must drop them.
+    private static func wantTooMuch(_ effects: inout Effects) {
+        effects.append(Counter.Command(amount: 1, annotation: ByteBuffer(repeating: 0, count: 4 << 10)))
+        effects.setTimer(String(repeating: "x", count: Limits.effectNameBytes + 1), after: .zero)
+    }
+
+    mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) throws {
+        if case .timeout = event { throw NotDropped() }
+    }
+
+    var overview: [NamedValue] { [NamedValue(Self.echoesName, echoes)] }
+
+    func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
+}

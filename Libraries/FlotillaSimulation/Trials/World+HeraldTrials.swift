@@ -1,0 +1,107 @@
+import FlotillaKernel
+import FlotillaMachine
+import FlotillaWire
+
+/// Trials with a machine that only their own nodes have.
+extension World {
+    /// Nodes get new code one after the other. Their cluster must run the old version until an operator approves the new one,
+    /// and then the new one, though one node was off and the node that was asked loses power.
+    func tryApprovals(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let members = Array(nodes.prefix(3))
+        for host in members { computers[host].waitsForApprovals = true }
+        defer { for host in members { (computers[host].waitsForApprovals, machinesOfNodes[host]) = (false, nil) } }
+        guard let cluster = startHerald(on: members, petitioner, &random) else { return false }
+        for host in members {
+            guard install(version: 1, on: [host], &random), takesCommands(cluster, from: petitioner) else {
+                return false
+            }
+        }
+        wait(random.time(1_000_000_000...4_000_000_000))
+        expect(.unsupported, for: "a command of version 1", in: cluster, petitioner) {
+            petitioner.add(-1, to: $0, on: $1)
+        }
+        if !areApproved(0, on: members, petitioner) { fail(.kernel, "a node does not say that version 0 is approved") }
+        turnOff(members[2], &random)
+        let approval = Approval(machine: heraldName(in: trialsHeld), version: 1)
+        let response = answer(to: .approveVersions([approval]), of: members[0], by: petitioner)
+        guard reached("approve a version: \(said(response))", response == .done) else { return false }
+        computers[members[0]].losePower()
+        for host in [members[0], members[2]] { turnOn(host, &random) }
+        let isRaised = advance(for: Self.healLimit) { [self] in
+            servers(of: cluster).count { $0.server.machineVersion == 1 } == members.count
+        }
+        guard reached("run an approved version: \(state(of: cluster))", isRaised) else { return false }
+        expect(nil, for: "a command of version 1", in: cluster, petitioner) { petitioner.add(-1, to: $0, on: $1) }
+        return end(cluster, petitioner) && isGone(cluster)
+    }
+
+    /// For a command, each member must call a handler and have another command appended, whether it leads or not. None may
+    /// call the handler again after a restart.
+    func tryMemberEffects(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let members = Array(nodes.prefix(3))
+        defer { for host in members { machinesOfNodes[host] = nil } }
+        guard let cluster = startHerald(on: members, petitioner, &random) else { return false }
+        // What a member sends to its leader is lost if that changes, so there are further commands.
+        for _ in 0..<3 where !advance(for: 5_000_000_000, until: { self.haveAllActed(in: cluster) }) {
+            guard takesCommands(cluster, from: petitioner) else { return false }
+        }
+        guard reached("have effects on each member: \(state(of: cluster))", haveAllActed(in: cluster)) else {
+            return false
+        }
+        if let (host, server) = leader(of: cluster) {
+            expect(.unsupported, from: .takeSnapshot(server.uid, timeoutMilliseconds: 3_000), at: host, petitioner)
+        }
+        guard install(version: 0, on: members, &random), takesCommands(cluster, from: petitioner) else { return false }
+        wait(random.time(0...2_000_000_000))
+        return end(cluster, petitioner) && isGone(cluster)
+    }
+
+    private func haveAllActed(in cluster: ClusterID) -> Bool {
+        let members = servers(of: cluster).map(\.server)
+        return members.count == 3
+            && members.allSatisfy { server in
+                let echoes = server.machine.overview.first { $0.name == Herald.echoesName }?.value ?? 0
+                return calledOnce.hasCalled(server.uid) && echoes >= members.count
+            }
+    }
+
+    /// Nodes remember approvals, so each trial has another name.
+    private func heraldName(in trial: Int) -> String { "herald\(trial)" }
+
+    /// Starts a cluster at version 0, and has it take a command.
+    private func startHerald(on hosts: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> ClusterID? {
+        guard install(version: 0, on: hosts, &random) else { return nil }
+        let request = startRequest(&random, machine: heraldName(in: trialsHeld), on: hosts)
+        let serves = start(request, by: petitioner, at: hosts[0]) && takesCommands(request.cluster, from: petitioner)
+        return serves ? request.cluster : nil
+    }
+
+    /// Starts nodes again with code that has the machine up to a version.
+    private func install(version: MachineVersion, on hosts: [Int], _ random: inout Randomness) -> Bool {
+        for host in hosts {
+            turnOff(host, &random)
+            // The first release notes no approvals.
+            if computers[host].waitsForApprovals, random.chance(perMille: 200) {
+                computers[host].disk.loseFile("/data/approved")
+            }
+            var registry = ledger.machines(of: host, highest: newestVersion)
+            // A server of an earlier trial comes back for a moment if its deletion was not durable yet.
+            for trial in 1...trialsHeld {
+                let versions = trial < trialsHeld ? Herald.versions : 0...version
+                registry.register(heraldName(in: trial), versions: versions) { MachineHost(Herald(configuration: $0)) }
+            }
+            machinesOfNodes[host] = registry
+            turnOn(host, &random)
+        }
+        return serve(hosts) && reached("connect again", advance(for: Self.healLimit) { self.areConnected(hosts) })
+    }
+
+    private func areApproved(_ version: MachineVersion, on hosts: [Int], _ petitioner: Petitioner) -> Bool {
+        hosts.allSatisfy { host in
+            guard case .versions(let versions)? = answer(to: .listVersions, of: host, by: petitioner) else {
+                return false
+            }
+            return versions.machines.first { $0.name == heraldName(in: trialsHeld) }?.approved == version
+        }
+    }
+}

@@ -1,0 +1,73 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// An entry of which no member has a good copy.
+extension World {
+    /// A value that a snapshot refers to is damaged on all three members. Nobody may answer a query for it. The cluster must keep
+    /// its members and all other values, take commands, and be whole again once the value is overwritten.
+    func tryLostValue(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let members = Array(nodes.prefix(3))
+        let request = startRequest(&random, machine: "kv", on: members)
+        let cluster = request.cluster
+        guard start(request, by: petitioner, at: members[0]), write(2 * Petitioner.keys, to: cluster, from: petitioner),
+            areWhole(cluster, petitioner)
+        else { return false }
+        takeSnapshots(of: cluster, petitioner)
+        guard let lost = lastValue(of: cluster) else { return true }
+        let uids = Set(servers(of: cluster).map(\.server.uid))
+        report.count("values that were damaged on all members")
+        for (host, path, offset) in lost.places {
+            computers[host].kill("killed")
+            computers[host].isDamaged = true
+            computers[host].disk.flipBit(path, offset: offset, bit: 0)
+            computers[host].startSoon(after: random.time(0...500_000_000))
+        }
+        guard serve(members) else { return false }
+        // Longer than members wait for each other before they give the entry up.
+        for _ in 0..<random.pick([1, 12, 25]) {
+            let asked = servers(of: cluster).map { petitioner.value(ofKey: lost.key, in: $1.uid, on: $0, .consistent) }
+            wait(1_000_000_000)
+            if asked.contains(where: { petitioner.answer($0) != nil && petitioner.writer(ofValue: $0) != lost.writer })
+            {
+                fail(.durability, "a query for a value that is damaged on all members gets another answer")
+            }
+        }
+        if Set(servers(of: cluster).map(\.server.uid)) != uids {
+            fail(.durability, "a member is given up for a value that no other has either: \(state(of: cluster))")
+        }
+        guard write(2 * Petitioner.keys, to: cluster, from: petitioner), areWhole(cluster, petitioner),
+            end(cluster, petitioner), isGone(cluster)
+        else { return false }
+        for host in members { computers[host].isDamaged = false }
+        return true
+    }
+
+    /// A value, and the last of its bytes on each member's disk.
+    private struct StoredValue {
+        /// The number of the petitioner's command that wrote it.
+        var writer: UInt64
+        var places: [(host: Int, path: String, offset: Int)]
+
+        var key: Int { Int(writer % UInt64(Petitioner.keys)) }
+    }
+
+    /// The value that was written last; `nil` unless it is the last entry, and in a segment behind a snapshot on all members.
+    private func lastValue(of cluster: ClusterID) -> StoredValue? {
+        var value = StoredValue(writer: 0, places: [])
+        for (host, server) in servers(of: cluster) {
+            let (disk, index) = (computers[host].disk, server.core.lastIndex)
+            guard server.storage.floor?.index == index, let segment = server.storage.segments.lookUp(index),
+                let entry = StoredEntries(disk: disk).entry(of: server.storage.segments, at: index),
+                let writer = Petitioner.writer(ofEntry: entry)
+            else { return nil }
+            let directory = SegmentFormat.directory(of: server.uid, in: "/data/servers")
+            let path = "\(directory)/\(SegmentFormat.fileName(segment.number))"
+            value.writer = writer
+            value.places.append((host, path, SegmentFormat.entriesOffset + segment.entryBytes - 1))
+        }
+        return value.places.count == 3 ? value : nil
+    }
+}

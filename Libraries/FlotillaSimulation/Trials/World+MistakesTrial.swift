@@ -1,0 +1,142 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// What operators ask for by mistake.
+extension World {
+    private typealias Mistake = (request: ClientRequest, error: FlotillaError.Code)
+
+    private static var patience: UInt32 { 5_000 }
+
+    /// Each mistake must get the error that says what is wrong, and leave the cluster as it was.
+    func tryMistakes(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let members = Array(nodes.prefix(3))
+        let request = startRequest(&random, machine: "list", on: members)
+        let cluster = request.cluster
+        // A client that has lost its patience asks again while the first request is carried out.
+        _ = petitioner.ask(.startCluster(request), of: members[0])
+        guard start(request, by: petitioner, at: members[0]), lead(cluster, members[0]),
+            reached("be level: \(state(of: cluster))", advance(for: Self.healLimit) { self.areLevel(cluster) }),
+            let leader = servers(of: cluster).first(where: { $0.host == members[0] })?.server
+        else { return false }
+        let before = leader.core.configuration
+        let mistakes = mistakes(starting: request, leader) + mistakes(with: leader)
+        for mistake in mistakes { expect(mistake.error, from: mistake.request, at: members[0], petitioner) }
+        guard case .nodes(let known)? = answer(to: .listNodes(after: nil), of: members[0], by: petitioner),
+            Set(known.nodes.map(\.name)).intersection(request.nodes + [noNode]) == Set(request.nodes)
+        else { return reached("list the nodes that there are, and no other", false) }
+        expect(.malformed, for: "a counter's command", in: cluster, petitioner) { petitioner.add(1, to: $0, on: $1) }
+        guard misuseStoppedServer(of: request, on: members[1], petitioner), misuseDirectory(of: members[2], &random),
+            reached("be level again: \(state(of: cluster))", advance(for: Self.healLimit) { self.areLevel(cluster) })
+        else { return false }
+        if servers(of: cluster).contains(where: { $0.server.core.configuration != before }) {
+            fail(.kernel, "a mistake has changed the members of \(request.name): \(state(of: cluster))")
+        }
+        return end(cluster, petitioner) && isGone(cluster)
+    }
+
+    // MARK: Requests
+
+    // A word is always a valid name.
+    private var noCluster: ClusterName { try! ClusterName("nowhere") }
+    private var noNode: NodeName { try! NodeName("nobody") }
+
+    private func mistakes(starting request: ClientRequest.StartCluster, _ leader: HostedServer) -> [Mistake] {
+        var other = request
+        other.cluster = ClusterID(high: request.cluster.low, low: request.cluster.high | 1)
+        other.name = noCluster
+        var (twice, elsewhere) = (other, other)
+        twice.nodes += request.nodes
+        elsewhere.nodes.removeFirst()
+        let own = ClientRequest.StartServer.Member(node: request.nodes[0], uid: leader.uid)
+        let foreign = ClientRequest.StartServer.Member(node: request.nodes[1], uid: leader.uid)
+        let restore = ArchiveRequest.RestoreServer(
+            cluster: .none, name: noCluster, uid: .none, machine: "kv", machineConfiguration: ByteBuffer(),
+            timeoutMilliseconds: Self.patience)
+        return [
+            (.startCluster(twice), .invalidArgument), (.startCluster(elsewhere), .unknownMember),
+            (startServer(of: other, [own, own]), .invalidArgument), (startServer(of: other, [foreign]), .unknownMember),
+            (startServer(of: other, [own]), .alreadyStarted), (.archive(.restoreServer(restore)), .invalidArgument),
+        ]
+    }
+
+    private func startServer(
+        of cluster: ClientRequest.StartCluster, _ members: [ClientRequest.StartServer.Member]
+    ) -> ClientRequest {
+        .startServer(
+            ClientRequest.StartServer(
+                cluster: cluster.cluster, name: cluster.name, machine: cluster.machine,
+                machineConfiguration: ByteBuffer(), members: members, timeoutMilliseconds: Self.patience))
+    }
+
+    private func mistakes(with server: HostedServer) -> [Mistake] {
+        let (uid, patience) = (server.uid, Self.patience)
+        let snapshot = SnapshotName(index: LogIndex(1), term: Term(1))
+        return [
+            (.archive(.restorePart(uid, snapshot, .file(offset: 0), .gone)), .clusterExists),
+            (.archive(.restoreEntries(uid, ByteBuffer(), timeoutMilliseconds: patience)), .clusterExists),
+            (.auxCommand(uid, ByteBuffer(), .ask), .malformed),
+            (.controlServer(noCluster, .stop, timeoutMilliseconds: patience), .unknownServer),
+            (.controlServer(noCluster, .start, timeoutMilliseconds: patience), .unknownServer),
+            (.controlServer(noCluster, .shrink, timeoutMilliseconds: patience), .unknownCluster),
+            (.forgetNode(noNode, [], isTrial: true, timeoutMilliseconds: patience), .invalidArgument),
+            (.rebuildNode(noNode), .invalidArgument),
+        ]
+    }
+
+    /// Stops a server twice, and asks for what it can't do then.
+    private func misuseStoppedServer(
+        of request: ClientRequest.StartCluster, on host: Int, _ petitioner: Petitioner
+    ) -> Bool {
+        guard let server = servers(of: request.cluster).first(where: { $0.host == host })?.server else {
+            return reached("have a member on n\(host + 1)", false)
+        }
+        let asked = [ServerControl.restart, .stop].map { control in
+            petitioner.ask(.controlServer(request.name, control, timeoutMilliseconds: Self.patience), of: host)
+        }
+        let isAnswered = advance(for: Self.healLimit) { asked.allSatisfy { petitioner.response($0) != nil } }
+        guard reached("restart and stop a server", isAnswered) else { return false }
+        if petitioner.response(asked[1]) == .done, servers(of: request.cluster).contains(where: { $0.host == host }) {
+            fail(.kernel, "\(server.creation.id) runs, though the last request has stopped it")
+        }
+        guard done(.stop, on: host, petitioner) else { return false }
+        let own = ClientRequest.StartServer.Member(node: computers[host].name, uid: server.uid)
+        let mistakes: [Mistake] = [
+            (.startCluster(request), .clusterExists), (startServer(of: request, [own]), .notNew),
+            (.controlServer(request.name, .shrink, timeoutMilliseconds: Self.patience), .unknownServer),
+        ]
+        for mistake in mistakes { expect(mistake.error, from: mistake.request, at: host, petitioner) }
+        return done(.start, on: host, petitioner)
+    }
+
+    // MARK: Directories
+
+    /// Starts a second node and a doctor on a directory that is in use, and then a node of another name, or with another log.
+    private func misuseDirectory(of host: Int, _ random: inout Randomness) -> Bool {
+        let computer = computers[host]
+        expect(.locked, "a second node", open(computer, as: computer.name))
+        expect(.locked, "a doctor", visit(computer))
+        computer.kill("killed")
+        expect(.wrongNode, "a node of another name", open(computer, as: noNode))
+        expect(.wrongNode, "a node with another log", open(computer, as: computer.name, log: "/data/servers"))
+        turnOn(host, &random)
+        return serve([host])
+    }
+
+    private func open(
+        _ computer: Computer, as name: NodeName, log: String? = nil
+    ) -> Result<NodeID, StorageError>? {
+        runTool(on: computer) { (files) async throws(StorageError) in
+            try await DataDirectory.open(
+                path: "/data", walPath: log, name: name, newNodeID: NodeID(high: 1, low: 1), files: files
+            ).nodeID
+        }
+    }
+
+    private func expect<Value>(_ code: StorageError.Code, _ who: String, _ result: Result<Value, StorageError>?) {
+        if case .failure(let error)? = result, error.code == code { return }
+        fail(.recovery, "\(who) is not refused a data directory as \(code): \(result.map { "\($0)" } ?? "it hangs")")
+    }
+}

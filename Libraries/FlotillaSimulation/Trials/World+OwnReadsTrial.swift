@@ -1,0 +1,59 @@
+import FlotillaKernel
+import FlotillaMachine
+import FlotillaWire
+
+/// Applications that run a node, and read its machines without a connection.
+extension World {
+    /// A consistent read, and what has become of it.
+    private final class OwnRead {
+        var isOver = false
+        var isAnswered = false
+    }
+
+    /// A leader is cut off, and another one takes commands. Whoever reads consistently at any of the members must see those, or
+    /// get an error. Each read must end once, also if the node stops. In the end the leader must answer one.
+    func tryOwnReads(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let (old, others) = (nodes[0], Array(nodes[1...2]))
+        let request = startRequest(&random, on: [old] + others)
+        let cluster = request.cluster
+        guard start(request, by: petitioner, at: old), lead(cluster, old) else { return false }
+        cut(old, from: others)
+        // The first one finds the old leader before it has stepped down.
+        var reads = [read(request, at: old)]
+        let takes = takesCommands(cluster, from: petitioner)
+        reads += ([old] + others).map { read(request, at: $0) }
+        wait(random.time(0...500_000_000))
+        if random.chance(perMille: 500) {
+            computers[old].process?.stop()
+            computers[old].start()
+        }
+        if reads[0].isAnswered { fail(.linearizability, "n\(old + 1) answers a consistent read while it is cut off") }
+        join(old, with: others)
+        guard takes, reached("end all reads", advance(for: Self.healLimit) { reads.allSatisfy(\.isOver) }), serve([old])
+        else { return false }
+        var last: OwnRead?
+        let isAnswered = advance(for: Self.healLimit) { [self] in
+            if let last, last.isAnswered || !last.isOver { return last.isAnswered }
+            last = leader(of: cluster).map { read(request, at: $0.host) }
+            return false
+        }
+        return reached("answer a read: \(state(of: cluster))", isAnswered)
+    }
+
+    private func read(_ cluster: ClientRequest.StartCluster, at host: Int) -> OwnRead {
+        let read = OwnRead()
+        let committed = checker.lastCommitted(of: cluster.cluster)
+        let isAsked: Void? = computers[host].serving?.act { kernel in
+            kernel.look(at: cluster.name, .consistent, patience: .seconds(3)) { [unowned self] result in
+                if read.isOver { fail(.kernel, "a read at n\(host + 1) ends twice") }
+                read.isOver = true
+                guard case .success((_, let context)) = result else { return }
+                read.isAnswered = true
+                guard context.index < committed else { return }
+                fail(.linearizability, "n\(host + 1) reads entry \(context.index), and \(committed) was committed")
+            }
+        }
+        if isAsked == nil { read.isOver = true }
+        return read
+    }
+}
