@@ -13,6 +13,8 @@ extension Kernel {
     private static let delayForUnsteady = Duration.seconds(5)
     /// The shortest time between two handovers of a server for this reason.
     private static let retryInterval = Duration.seconds(60)
+    /// The shortest time from a handover that has failed to the next attempt.
+    private static let intervalAfterFailure = Duration.seconds(5)
 
     /// Why the node can't take commands; `nil` if it has room.
     private var reasonForNoRoom: String? {
@@ -57,10 +59,7 @@ extension Kernel {
     ///
     /// - Parameter duration: how long this node has had no room.
     private func handOverForRoom(_ server: HostedServer, after duration: Duration) {
-        guard server.core.transferTarget == nil, server.nodeHandover.map({ now - $0.at >= Self.retryInterval }) ?? true
-        else {
-            return
-        }
+        guard server.core.transferTarget == nil, isHandoverDue(server) else { return }
         let able = votersThatCanLead(without: server)
         // A node that was full within the last minute may be full again as soon as it leads, and hands over once a
         // minute at most. This node may have room again sooner.
@@ -69,6 +68,12 @@ extension Kernel {
         guard let target = targets.max(by: { $0.match < $1.match }) else { return }
         server.nodeHandover = NodeHandover(term: server.core.term, target: target.uid, at: now)
         step(server, .transferLeadership(to: target.uid, giveUpAt: now + configuration.raft.electionTimeout))
+    }
+
+    /// A leader that is still in the term of its last attempt has not handed over. So it may try again much sooner.
+    private func isHandoverDue(_ server: HostedServer) -> Bool {
+        guard let last = server.nodeHandover else { return true }
+        return now - last.at >= (last.term == server.core.term ? Self.intervalAfterFailure : Self.retryInterval)
     }
 
     /// The other voters that are up and have room. None if they are no majority: they could not elect a leader without

@@ -68,6 +68,22 @@ import Testing
         #expect(fleet.run { fleet.leader(of: "c").map { $0 != old } ?? false })
     }
 
+    @Test func `a handover that has failed is tried again after seconds`() throws {
+        let old = try #require(fleet.leader(of: "c"))
+        let server = try #require(fleet.server("c", on: old))
+        // The others can't write the last entry, so neither is ready to take over.
+        let others = fleet.nodes.filter { $0 !== fleet[old] }
+        for node in others { node.hasPromptDisk = false }
+        _ = fleet.client(of: fleet[old]).add(1, to: server.uid)
+        setFull(true, old)
+        try #require(fleet.run { server.nodeHandover?.isUnderWay == false } && server.core.role == .leader)
+        for node in others {
+            node.hasPromptDisk = true
+            fleet.sync(node)
+        }
+        #expect(fleet.run(atMost: 10_000) { fleet.leader(of: "c").map { $0 != old } ?? false })
+    }
+
     @Test func `if all members are full, one of them leads all the same`() throws {
         for number in 1...3 { setFull(true, number) }
         fleet.run(milliseconds: 2_000)
