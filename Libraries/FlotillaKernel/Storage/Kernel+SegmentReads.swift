@@ -192,7 +192,10 @@ extension Kernel {
             // A leader should be able to read its log.
             handOverLeadershipIfDue(of: server)
         } else if error.code == .corrupt, repair(server, error) {
-            let reason = "an entry that it needs is damaged, and fetched from the other members: \(error)"
+            let lost = server.storage.unavailableEntry?.index
+            let isLost = error.damages.contains { damage in lost.map { damage.entries?.contains($0) == true } ?? false }
+            let outlook = isLost ? "no other member had it; write its value again" : "fetched from the other members"
+            let reason = "an entry that it needs is damaged, and \(outlook): \(error)"
             for read in reads { postpone(read, of: server, reason) }
         } else {
             for read in reads {

@@ -33,8 +33,8 @@ extension Kernel {
             if isDamaged, case .segment(let order) = repair.subject, compactThrough(index, repair, order, of: server) {
                 return
             }
-            if canSnapshotBehind(index, server) {
-                takeSnapshotIfAhead(server)
+            if canGetPast(index, repair, server) {
+                takeSnapshotBehind(index, of: server)
             } else if isDamaged, isReplaceable(server) {
                 return quarantine(server, because: "\(reason), which is damaged here")
             }
@@ -43,8 +43,10 @@ extension Kernel {
             server.storage.gapsUnfilledAt = now
             let what = isDamaged ? "which is damaged here" : "whose segment is gone here"
             output.events.append(.readFailed(server.creation.id, reason: "\(reason), \(what)"))
-            return
+            // Otherwise the next read of this entry could come first again and again.
+            return resumeRepair(server)
         }
+        if repair.nobodySince == nil { server.storage.repair?.committedThen = server.core.commitIndex }
         server.storage.repair?.nobodySince = since
         server.storage.repair?.missing = (repair.postponed + (repair.missing ?? [])).sorted()
         server.storage.repair?.postponed = []
@@ -71,17 +73,26 @@ extension Kernel {
     }
 
     /// Whether a server can get past an entry that no member has by a snapshot of its own, now or when the entry's value is
-    /// overwritten.
-    ///
-    /// Such a server is not given up. While the value is live the leader lacks it too, and could not bring up a replacement.
-    private func canSnapshotBehind(_ index: LogIndex, _ server: HostedServer) -> Bool {
-        server.applied >= index && server.hasMachine && server.failure == nil && server.storage.canSnapshot
+    /// overwritten. Such a server is not given up: while the value is live the leader lacks it too, and could not bring up a
+    /// replacement.
+    private func canGetPast(_ index: LogIndex, _ repair: Repair, _ server: HostedServer) -> Bool {
+        guard server.applied >= index, server.hasMachine, server.failure == nil, server.storage.canSnapshot else {
+            return false
+        }
+        // A machine that is stuck at another damaged entry will never see the value overwritten.
+        return isAheadOfSnapshot(server) || server.applied >= repair.committedThen
+    }
+
+    private func isAheadOfSnapshot(_ server: HostedServer) -> Bool {
+        server.storage.floor.map { $0.index < server.applied } ?? true
     }
 
     /// Has a snapshot taken if the machine has applied anything since the last one. The log can then begin behind the
-    /// missing entry, and values that were overwritten meanwhile are not needed.
-    private func takeSnapshotIfAhead(_ server: HostedServer) {
-        guard server.storage.floor.map({ $0.index < server.applied }) ?? true else { return }
+    /// entry, and values that were overwritten meanwhile are not needed.
+    private func takeSnapshotBehind(_ index: LogIndex, of server: HostedServer) {
+        var entry = server.storage.unavailableEntry.flatMap { $0.index == index ? $0 : nil } ?? UnavailableEntry(index)
+        defer { server.storage.unavailableEntry = entry }
+        guard isAheadOfSnapshot(server), entry.takeTurn(at: now) else { return }
         server.storage.bytesSinceSnapshot += max(0, bytesToSnapshot(of: server))
         markDirty(server)
     }

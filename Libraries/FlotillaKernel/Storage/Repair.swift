@@ -36,6 +36,8 @@ struct Repair {
     /// The members that lack `next`, and since when all members have lacked it.
     var without: Set<ServerUID> = []
     var nobodySince: Instant?
+    /// The server's commit index at `nobodySince`.
+    var committedThen = LogIndex.zero
     /// Whether a job works on the repair. There is none while other members are asked, and other jobs may write
     /// segments.
     var isWorking = true

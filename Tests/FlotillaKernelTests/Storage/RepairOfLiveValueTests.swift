@@ -41,12 +41,30 @@ import Testing
         #expect(server.storage.floor?.index == server.applied)
     }
 
-    /// Has the damaged entry be asked for during 40 seconds.
+    @Test func `the pause between such snapshots grows`() throws {
+        let snapshots = try (0..<30).map { _ in
+            _ = try fleet.add(1, at: leader)
+            return keepReading(seconds: 10)
+        }
+        #expect((4...6).contains(snapshots.reduce(0, +)), "at 10, 20, 40, 80 and 160 seconds, or a little later")
+    }
+
+    @Test func `the repair of another segment gets its turn`() throws {
+        _ = try fleet.add(1, at: leader)
+        _ = keepReading(seconds: 1)
+        _ = server.storage.segments.add(Samples.segment(of: server.uid, 7...7, number: 2))
+        server.storage.flushed = 7
+        #expect(node.kernel.repair(server, segment: 2))
+        _ = keepReading(seconds: 15)
+        #expect(node.events.contains { if case .repairBegan(_, segment: 2) = $0 { true } else { false } })
+    }
+
+    /// Has the damaged entry be asked for again and again.
     ///
     /// - Returns: how many snapshots the server has taken.
-    private func keepReading() -> Int {
+    private func keepReading(seconds: Int = 40) -> Int {
         var snapshots = 0
-        for _ in 0..<400 where !server.isDeleted {
+        for _ in 0..<10 * seconds where !server.isDeleted {
             _ = node.kernel.repair(server, segment: 1)
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {
