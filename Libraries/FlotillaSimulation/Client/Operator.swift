@@ -72,6 +72,9 @@ final class Operator: ClientConnectionOwner {
         }
         switch response {
         case .clusterStarted: pending[cluster] = nil
+        // Members that the node could not reach have elected a leader, since somebody asked them to. Clients use it already.
+        case .error where pending[cluster].map { world.checker.lastCommitted(of: $0.id) > .zero } == true:
+            retry(cluster, correlation, after: 200_000_000)
         case .error(let error) where error.code == .clusterNotFormed || error.code == .deleted:
             // Nothing of it is left where it was asked for; elsewhere there may be, so it gets another name.
             let givenUp = (pending[cluster]?.givenUp ?? 0) + 1
