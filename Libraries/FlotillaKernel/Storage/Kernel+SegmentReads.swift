@@ -192,11 +192,13 @@ extension Kernel {
             // A leader should be able to read its log.
             handOverLeadershipIfDue(of: server)
         } else if error.code == .corrupt, repair(server, error) {
-            let lost = server.storage.unavailableEntry?.index
-            let isLost = error.damages.contains { damage in lost.map { damage.entries?.contains($0) == true } ?? false }
-            let outlook = isLost ? "no other member had it; write its value again" : "fetched from the other members"
-            let reason = "an entry that it needs is damaged, and \(outlook): \(error)"
-            for read in reads { postpone(read, of: server, reason) }
+            for read in reads {
+                // The job has also read for queries that do not need the damaged entry.
+                let isLost = read.pending.indexes.contains { server.storage.lostEntries?.contains($0) == true }
+                let outlook =
+                    isLost ? "no other member had it; write its value again" : "fetched from the other members"
+                postpone(read, of: server, "an entry that it needs is damaged, and \(outlook): \(error)")
+            }
         } else {
             for read in reads {
                 refuse(read, of: server, "an entry that it needs can't be read: \(error)", .internalError)

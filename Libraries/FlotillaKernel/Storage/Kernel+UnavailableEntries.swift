@@ -90,9 +90,10 @@ extension Kernel {
     /// Has a snapshot taken if the machine has applied anything since the last one. The log can then begin behind the
     /// entry, and values that were overwritten meanwhile are not needed.
     private func takeSnapshotBehind(_ index: LogIndex, of server: HostedServer) {
-        var entry = server.storage.unavailableEntry.flatMap { $0.index == index ? $0 : nil } ?? UnavailableEntry(index)
-        defer { server.storage.unavailableEntry = entry }
-        guard isAheadOfSnapshot(server), entry.takeTurn(at: now) else { return }
+        var lost = server.storage.lostEntries ?? LostEntries()
+        defer { server.storage.lostEntries = lost }
+        lost.add(index)
+        guard isAheadOfSnapshot(server), lost.takeTurn(at: now) else { return }
         server.storage.bytesSinceSnapshot += max(0, bytesToSnapshot(of: server))
         markDirty(server)
     }

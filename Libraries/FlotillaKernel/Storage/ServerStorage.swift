@@ -45,8 +45,8 @@ package struct ServerStorage {
     /// The repair that is under way, and the one that follows it.
     @Indirect var repair: Repair?
     var nextRepair: WaitingRepair?
-    /// The last entry that no member had.
-    @Indirect var unavailableEntry: UnavailableEntry?
+    /// The entries that no member had; `nil` if there never was one.
+    @Indirect var lostEntries: LostEntries?
     /// When a search for entries that the snapshot needs last ended without any.
     var gapsUnfilledAt: Instant?
     /// The snapshot that is read again at `readRetryAt`, and since when the server has no machine for that reason.

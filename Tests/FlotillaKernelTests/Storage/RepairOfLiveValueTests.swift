@@ -88,6 +88,7 @@ import Testing
                 SnapshotFile(
                     directory: SnapshotDirectory(path: "/servers", server: server.uid, cluster: .none), kind: .snapshot,
                     index: server.applied, term: server.core.term, bytes: 100, liveCount: 1))
+        case .compact: .compacted(CompactionOutcome())
         default: .done
         }
     }

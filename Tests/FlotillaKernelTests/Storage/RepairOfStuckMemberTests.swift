@@ -20,20 +20,26 @@ import Testing
         let server = try #require(fleet.server("c", on: hurt))
         #expect(await files.put("a", "first"))
         await files.run(milliseconds: 500)
-        // The next command is applied while the snapshot is written, and one segment gets both.
+        // The others have the value in a segment of its own, which goes when the value is overwritten.
+        for number in 1...3 where number != hurt {
+            let other = try #require(fleet.server("c", on: number))
+            fleet[number].kernel.startFlush(of: other, through: other.core.durableIndex)
+        }
+        await files.run(milliseconds: 100)
+        // The next commands are applied while the snapshot is written, and one segment gets all.
         files.duration = { if case .snapshot = $0.work { 1_000 } else { 0 } }
         fleet.client(of: fleet[hurt]).ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
         await files.run(milliseconds: 100)
         #expect(await files.put("l", "more"))
+        #expect(await files.put("a", "new"))
         await files.run(milliseconds: 200)
         fleet[hurt].kernel.startFlush(of: server, through: server.core.durableIndex)
         await files.run(milliseconds: 3_000)
         files.duration = { _ in 0 }
 
-        fleet.kill(fleet[hurt])
-        #expect(await files.put("a", "new"))
-        await files.run(milliseconds: 500)
         for number in 1...3 where number != hurt { await files.snapshot(on: number) }
+        await files.run(milliseconds: 1_000)
+        fleet.kill(fleet[hurt])
         for text in ["first", "more"] { files.flipBit(ofEntry: text, of: server.uid, on: hurt) }
         files.forgetEntries(through: server.core.durableIndex, of: server.uid, on: hurt)
         try await files.restart(hurt)
