@@ -6,7 +6,7 @@ import FlotillaWire
 /// or not: the member may have been removed long ago, or its node may be down for weeks.
 extension Kernel {
     /// Whether a server was on this node and was deleted or lost.
-    func wasHosted(_ server: ServerUID) -> Bool { lost[server] != nil || deletions.contains(server) }
+    package func wasHosted(_ server: ServerUID) -> Bool { lost[server] != nil || deletions.contains(server) }
 
     /// Remembers the deletion of a server, here and in the write-ahead log.
     func addTombstone(_ tombstone: Tombstone) {

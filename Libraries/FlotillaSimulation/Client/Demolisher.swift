@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
@@ -124,7 +125,21 @@ final class Demolisher: ClientConnectionOwner {
         demolish()
         return names.allSatisfy { name in
             world.servers(ofClusterNamed: name).allSatisfy { host, server in
-                world.computers[host].isDamaged || !world.hasGoodMajority(server.core.configuration)
+                world.computers[host].isDamaged
+                    || !world.hasGoodMajority(server.core.configuration, withoutAll: hostsThatGaveUp(on: server))
+            }
+        }
+    }
+
+    /// The nodes that have deleted their members because the start of a server's cluster was given up. A server that had voted
+    /// by then stays, since a leader may count on it.
+    private func hostsThatGaveUp(on server: HostedServer) -> [Int] {
+        guard server.core.term > .zero, world.checker.lastCommitted(of: server.creation.clusterID) == .zero else {
+            return []
+        }
+        return world.computers.indices.filter { host in
+            server.core.configuration.members.contains {
+                world.computers[host].serving?.kernel?.wasHosted($0.uid) == true
             }
         }
     }
