@@ -69,6 +69,7 @@ extension Kernel {
 
     /// Begins to flush the entries that recovery has read from full log files, so that the files can be released.
     func flushRecovered() {
+        for place in closedFiles.indices { closedFiles[place] = withoutTruncatedEntries(closedFiles[place]) }
         for file in closedFiles { flushLargeShares(of: file) }
         emptyOldestFile()
         releaseLogFiles()

@@ -11,6 +11,7 @@ import NIOCore
 /// written into the log again, and only the other servers are flushed.
 extension Kernel {
     func logFileClosed(_ contents: WALFileContents) {
+        let contents = withoutTruncatedEntries(contents)
         closedFiles.append(contents)
         flushLargeShares(of: contents)
         emptyOldestFile()
@@ -113,6 +114,16 @@ extension Kernel {
             guard let place = closedFiles[file].place(of: server.uid) else { continue }
             closedFiles[file].shares[place].last = min(closedFiles[file].shares[place].last, index.previous)
         }
+    }
+
+    /// The same for a file that the kernel hears of only after the truncation: at a start, or since it was just being closed.
+    func withoutTruncatedEntries(_ file: WALFileContents) -> WALFileContents {
+        var file = file
+        for (place, share) in file.shares.enumerated() {
+            guard let last = hosted(share.server)?.core.lastIndex, last < share.last else { continue }
+            file.shares[place].last = last
+        }
+        return file
     }
 
     /// Whether a server does not need its entries in a file.

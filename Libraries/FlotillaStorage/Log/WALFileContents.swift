@@ -7,7 +7,7 @@ public struct WALFileContents: Equatable, Sendable {
     /// A server with entries in the file.
     public struct Share: Equatable, Sendable {
         public var server: ServerUID
-        /// The highest index of its entries in the file.
+        /// The highest index of its entries in the file, but for those that a record in the file has truncated.
         public var last: LogIndex
         /// The size of its entries in the file, in bytes.
         public var bytes: Int
@@ -44,6 +44,12 @@ struct WALFileTally {
         share.last = max(record.last, share.last)
         share.bytes += record.bytes.readableBytes
         shares[record.uid] = share
+    }
+
+    /// Nobody needs truncated entries. If they counted, the file would wait for those that take their places in later files.
+    mutating func truncate(_ server: ServerUID, from index: LogIndex) {
+        guard let last = shares[server]?.last, last >= index else { return }
+        shares[server]?.last = index.previous
     }
 
     mutating func removeAll() { shares.removeAll(keepingCapacity: true) }

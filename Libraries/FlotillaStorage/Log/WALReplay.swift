@@ -101,7 +101,9 @@ struct WALReplay {
         case .entries, .peer, .logEnd: break
         case .filesReleased(let oldest): oldestSequence = max(oldestSequence, oldest)
         case .hardState(let uid, let state): servers[uid]?.hardState = state
-        case .truncated(let uid, let from): servers[uid]?.truncate(from: from)
+        case .truncated(let uid, let from):
+            servers[uid]?.truncate(from: from)
+            contents.truncate(uid, from: from)
         case .serverCreated(let creation):
             guard let known = servers[creation.uid] else {
                 servers[creation.uid] = RecoveredServer(

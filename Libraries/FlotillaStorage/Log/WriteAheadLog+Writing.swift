@@ -63,6 +63,7 @@ extension WriteAheadLog {
             case .entries(let entries):
                 status.queuedBytes -= entries.bytes.readableBytes
                 contents.add(entries)
+            case .truncated(let uid, let index): contents.truncate(uid, from: index)
             case .filesReleased(let oldest): releasing = max(oldest, releasing ?? 0)
             default: break
             }

@@ -48,6 +48,29 @@ import Testing
         #expect(releases(node) == [2], "the log waits for a file, and nothing on this node becomes durable")
     }
 
+    /// The entries that take the places of the truncated ones can't be flushed: they wait for a log file.
+    @Test func `a log file does not wait for entries that were truncated before it was closed`() async throws {
+        let fleet = try KernelFleet(3)
+        try fleet.start("c", machine: "kv", on: [1, 2, 3])
+        let files = try await FleetFiles(fleet)
+        let follower = try #require(fleet.leader(of: "c")) % 3 + 1
+        let value = String(repeating: "x", count: 20_000)
+        for number in 0..<5 { #expect(await files.put("k\(number)", value)) }
+        await files.run(milliseconds: 500)
+        let node = fleet[follower]
+        let server = try #require(fleet.server("c", on: follower))
+        files.duration = { if case .flush = $0.work { 3_000 } else { 0 } }
+        let share = WALFileContents.Share(server: server.uid, last: server.core.lastIndex + 300, bytes: 100_000)
+        node.kernel.logFileClosed(WALFileContents(sequence: 1, shares: [share]))
+        node.hasPromptDisk = false
+        #expect(await files.put("l", value))
+        try #require(await files.run { server.core.lastIndex > server.core.durableIndex })
+        node.status.waitingForFile = true
+        node.status.limitReached = true
+        node.kernel.walCompleted([], status: node.status)
+        #expect(await files.run(atMost: 10_000) { releases(node) == [2] })
+    }
+
     /// A large snapshot may take hours to come. Other clusters fill the log meanwhile.
     @Test func `a log file is released though a member with entries in it receives a snapshot`() async throws {
         var configuration = KernelConfiguration()

@@ -56,6 +56,21 @@ import Testing
         #expect(closed(next)[0].shares.map(\.server) == [Sample.uid(1), Sample.uid(2)])
     }
 
+    @Test func `truncated entries do not count for their file, also after a restart`() async throws {
+        let log = try await TestLog()
+        await log.write(.serverCreated(Sample.creation(1)), .serverCreated(Sample.creation(2)))
+        await log.write(Sample.entries(1, 1...50, term: 1))
+        await log.write(.truncated(Sample.uid(1), from: 4), Sample.entries(1, 4...5, term: 2, epoch: 1))
+        var index: UInt64 = 1
+        while closed(log).isEmpty {
+            await log.write(Sample.entries(2, index...index, term: 1, body: 3_000))
+            index += 1
+        }
+        #expect(closed(log)[0].shares[0].last == 5)
+        let (node, _, _) = try await recover(log.disk)
+        #expect(node.closedFiles == closed(log))
+    }
+
     @Test func `released files are reused or deleted when that is durable, and the rest is still read`() async throws {
         let log = try await filled(3)
         let before = log.log.status
