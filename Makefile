@@ -45,12 +45,11 @@ test:
 else
 test: ## builds and tests everything, as a change must before it lands (FILTER=KernelTests: one part)
 	ops/need-packages $(LIBRARIES) $(TOOLS) valgrind
-	$(BESIDE) test-sources test-build test-pieces
-	$(BESIDE) --output-sync=recurse test-suites test-worlds test-outside
+	$(BESIDE) test-sources test-build
+	$(BESIDE) --output-sync=recurse test-suites test-worlds test-pieces test-outside
 endif
 
-# The parts of `test`. Those with `nice` take the processor time that the build leaves, and tests while they wait
-# for clocks.
+# The parts of `test`. Those with `nice` take the processor time that tests leave while they wait for clocks.
 test-sources: lint
 	ops/check
 
