@@ -2,7 +2,7 @@ import FlotillaStorage
 
 /// Programs other than the node that use a computer's disk, such as `flotilla doctor`.
 extension World {
-    /// Sendable without a lock because a world lives on one thread.
+    /// The result of a program. `@unchecked Sendable` is safe because a world and all its tasks run on one thread.
     private final class Outcome<Value>: @unchecked Sendable {
         var result: Result<Value, StorageError>?
     }

@@ -10,6 +10,7 @@ extension Process {
             try Data().write(to: file)
             return try FileHandle(forWritingTo: file)
         }
+        // This process writes nothing to them, so a failed close loses nothing.
         defer { for handle in handles { try? handle.close() } }
         standardInput = FileHandle.nullDevice
         standardOutput = handles.first

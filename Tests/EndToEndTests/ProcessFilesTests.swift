@@ -8,6 +8,7 @@ import Testing
         let files = result.output.split(separator: "\n")
         try #require(files.count == 2)
         let open = try FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd").compactMap { number in
+            // Other tests may have closed a file since the listing.
             try? FileManager.default.destinationOfSymbolicLink(atPath: "/proc/self/fd/\(number)")
         }
         #expect(open.filter { path in files.contains { path.hasPrefix($0) } } == [])

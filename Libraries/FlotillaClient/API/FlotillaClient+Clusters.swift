@@ -11,7 +11,8 @@ extension FlotillaClient {
     ///   - settings: the encoded configuration of the state machine.
     ///   - nodes: 1 to 15 nodes.
     /// - Throws: `FlotillaError`, for example `clusterExists`, `unknownMachine`, or `clusterNotFormed` if no majority
-    ///   of the nodes is up: nothing is left of the cluster then. With `outcomeUnknown` the cluster may be running.
+    ///   of the nodes is up: the node then deletes the members that it can reach. With `outcomeUnknown` the cluster may be
+    ///   running.
     ///   `CancellationError` if the task is cancelled before a node may have started it.
     public func startCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), nodes: [NodeName],

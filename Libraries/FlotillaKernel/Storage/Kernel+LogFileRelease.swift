@@ -116,7 +116,8 @@ extension Kernel {
         }
     }
 
-    /// The same for a file that the kernel hears of only after the truncation: at a start, or since it was just being closed.
+    /// Removes truncated entries from the shares of a file that `releaseTruncatedEntries` has not seen: recovery has read the
+    /// file, or the log was closing it during the truncation.
     func withoutTruncatedEntries(_ file: WALFileContents) -> WALFileContents {
         var file = file
         for (place, share) in file.shares.enumerated() {

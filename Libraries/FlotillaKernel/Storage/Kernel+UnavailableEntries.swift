@@ -43,7 +43,7 @@ extension Kernel {
             server.storage.gapsUnfilledAt = now
             let what = isDamaged ? "which is damaged here" : "whose segment is gone here"
             output.events.append(.readFailed(server.creation.id, reason: "\(reason), \(what)"))
-            // Otherwise the next read of this entry could come first again and again.
+            // A waiting repair begins now. Otherwise each new read of this entry would begin this one first.
             return resumeRepair(server)
         }
         if repair.nobodySince == nil { server.storage.repair?.committedThen = server.core.commitIndex }

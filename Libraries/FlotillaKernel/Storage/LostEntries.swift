@@ -13,7 +13,7 @@ struct LostEntries {
 
     func contains(_ index: LogIndex) -> Bool { indexes.contains(index) }
 
-    /// Notes an entry. The pauses begin anew for one that is not known yet, since a single snapshot may do away with it.
+    /// Notes an entry. The pauses begin anew for one that is not known yet, since the next snapshot may not need it.
     mutating func add(_ index: LogIndex) {
         guard !contains(index) else { return }
         indexes = indexes.suffix(Self.limit - 1) + [index]

@@ -72,7 +72,7 @@ final class Operator: ClientConnectionOwner {
         }
         switch response {
         case .clusterStarted: pending[cluster] = nil
-        // Members that the node could not reach have elected a leader, since somebody asked them to. Clients use it already.
+        // Members that the node could not reach have elected a leader, and clients may use the cluster. So it keeps its name.
         case .error where pending[cluster].map { world.checker.lastCommitted(of: $0.id) > .zero } == true:
             retry(cluster, correlation, after: 200_000_000)
         case .error(let error) where error.code == .clusterNotFormed || error.code == .deleted:

@@ -7,9 +7,6 @@ import NIOCore
 struct Herald: StateMachine {
     static let versions: ClosedRange<MachineVersion> = 0...1
 
-    /// The most nodes that a world has.
-    private static let nodes: UInt64 = 7
-
     /// How many commands it has applied that members have appended.
     static let echoesName = "herald_echoes"
 
@@ -37,7 +34,7 @@ struct Herald: StateMachine {
             return sum
         }
         sum &+= command.amount
-        for node in (1...Self.nodes).map(ListErrands.name) {
+        for node in (1...ListErrands.nodeNumbers).map(ListErrands.name) {
             effects.call("heard", Int64(context.index.rawValue), on: node)
             effects.readLog([context.index], on: node) { _, effects in
                 effects.append(Counter.Command(amount: 0))

@@ -33,7 +33,7 @@ struct ListErrands {
     private static let timer = Duration.milliseconds(150)
     private static let handler = "appended"
     /// More than there are in some worlds: those count as down.
-    private static let nodeNumbers: UInt64 = 7
+    static let nodeNumbers: UInt64 = 7
 
     // MARK: What is wanted
 

@@ -136,12 +136,13 @@ final class Petitioner: ClientConnectionOwner {
         return item.value.getInteger(at: item.value.readerIndex, endianness: .little) ?? 0
     }
 
-    /// The number of the command that an entry holds, if that is one of `write` for a store.
+    /// The number of the command in an entry; `nil` unless `write` has sent it to a store.
     static func writer(ofEntry entry: ByteBuffer) -> UInt64? {
         var body = entry
         body.moveReaderIndex(forwardBy: EntryHeader.byteCount)
         guard let prefix = body.withUnsafeReadableBytes({ CommandPrefix.length(in: $0) }) else { return nil }
         body.moveReaderIndex(forwardBy: prefix)
+        // Entries of other kinds can't be read as commands, and have no writer.
         guard case .put(_, let value, _)? = try? KeyValue.Command(wholePiece: body) else { return nil }
         return value.getInteger(at: value.readerIndex, endianness: .little)
     }

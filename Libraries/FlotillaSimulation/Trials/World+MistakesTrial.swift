@@ -39,9 +39,8 @@ extension World {
 
     // MARK: Requests
 
-    // A word is always a valid name.
-    private var noCluster: ClusterName { try! ClusterName("nowhere") }
-    private var noNode: NodeName { try! NodeName("nobody") }
+    private var noCluster: ClusterName { try! ClusterName("nowhere") }  // A word is always a valid name.
+    private var noNode: NodeName { try! NodeName("nobody") }  // A word is always a valid name.
 
     private func mistakes(starting request: ClientRequest.StartCluster, _ leader: HostedServer) -> [Mistake] {
         var other = request

@@ -7,7 +7,7 @@ public struct WALFileContents: Equatable, Sendable {
     /// A server with entries in the file.
     public struct Share: Equatable, Sendable {
         public var server: ServerUID
-        /// The highest index of its entries in the file, but for those that a record in the file has truncated.
+        /// The highest index of its entries in the file. Entries that a later record in the file truncates do not count.
         public var last: LogIndex
         /// The size of its entries in the file, in bytes.
         public var bytes: Int
@@ -46,7 +46,8 @@ struct WALFileTally {
         shares[record.uid] = share
     }
 
-    /// Nobody needs truncated entries. If they counted, the file would wait for those that take their places in later files.
+    /// Stops counting truncated entries. Otherwise the kernel would keep the file until their replacements are flushed, and
+    /// those may wait for a new file.
     mutating func truncate(_ server: ServerUID, from index: LogIndex) {
         guard let last = shares[server]?.last, last >= index else { return }
         shares[server]?.last = index.previous

@@ -23,7 +23,7 @@ package final class ChildProcess: Sendable {
 
     /// Starts a program.
     ///
-    /// - Parameter readsInput: whether it may need the terminal, if there is one.
+    /// - Parameter readsInput: whether the program may read from the terminal. If not, it always gets its own process group.
     /// - Throws: `ControlFailure` with status 126 or 127, as shells have them, when it can't be run.
     package init(_ command: [String], environment: [String: String], readsInput: Bool = true) throws(ControlFailure) {
         hasOwnGroup = !readsInput || isatty(STDIN_FILENO) == 0

@@ -21,10 +21,7 @@ import Testing
         let server = try #require(fleet.server("c", on: leader % 3 + 1))
         _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...6))
         server.storage.flushed = 6
-        for number in 1...3 {
-            let other = try #require(fleet.server("c", on: number))
-            other.table.release(through: other.applied)
-        }
+        try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         var snapshots = 0
         for _ in 0..<400 where !server.isDeleted {

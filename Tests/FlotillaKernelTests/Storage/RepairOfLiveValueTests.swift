@@ -22,10 +22,7 @@ import Testing
         server = try #require(fleet.server("c", on: leader % 3 + 1))
         _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...6))
         server.storage.flushed = 6
-        for number in 1...3 {
-            let other = try #require(fleet.server("c", on: number))
-            other.table.release(through: other.applied)
-        }
+        try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
     }
 
@@ -59,7 +56,7 @@ import Testing
         #expect(node.events.contains { if case .repairBegan(_, segment: 2) = $0 { true } else { false } })
     }
 
-    /// Has the damaged entry be asked for again and again.
+    /// Asks for the repair of the segment ten times a second, as reads of the damaged entry do.
     ///
     /// - Returns: how many snapshots the server has taken.
     private func keepReading(seconds: Int = 40) -> Int {

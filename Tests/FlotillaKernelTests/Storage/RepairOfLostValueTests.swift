@@ -25,10 +25,7 @@ import Testing
         server.storage.flushed = 6
         // A snapshot would not help: the value is live, or the last snapshot has all that was applied.
         server.storage.canSnapshot = false
-        for number in 1...3 {
-            let other = try #require(fleet.server("c", on: number))
-            other.table.release(through: other.applied)
-        }
+        try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         if givesWay { fleet.cut(node, third) }
         #expect(node.kernel.repair(server, segment: 1, isForGap: true))

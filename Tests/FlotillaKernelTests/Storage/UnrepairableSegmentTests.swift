@@ -22,10 +22,7 @@ import Testing
         _ = server.storage.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
         server.storage.flushed = 6
         server.storage.canSnapshot = false
-        for number in 1...3 {
-            let other = try #require(fleet.server("c", on: number))
-            other.table.release(through: other.applied)
-        }
+        try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         for _ in 0..<300 where !server.isDeleted {
             for number in 1...segments { #expect(node.kernel.repair(server, segment: number)) }
