@@ -65,9 +65,7 @@ package struct Trial: Equatable, Sendable {
     private static let kindsForDisks: [Kind] = [.lateFlush, .stalledDisk, .longBookkeeping, .lateFlush, .stalledDisk]
 
     /// What faults never lead to. These trials need no luck, so few worlds hold them.
-    private static let kindsForFeatures: [Kind] = [
-        .keptData, .lostValue, .approvals, .memberEffects, .ownReads, .mistakes,
-    ]
+    private static let kindsForFeatures: [Kind] = [.keptData, .approvals, .memberEffects, .ownReads, .mistakes]
 
     /// The trials of a seed: one in more than half of all worlds, and more where a world has little else.
     ///
@@ -93,7 +91,7 @@ package struct Trial: Equatable, Sendable {
         random = Randomness.of("trial of handovers", seed: seed)
         let forHandovers = draw(from: [.handovers], perMille: 60, &random)
         random = Randomness.of("trial of repairs", seed: seed)
-        let forRepairs = draw(from: [.coveredRepair], perMille: 40, &random)
+        let forRepairs = draw(from: [.coveredRepair, .lostValue], perMille: 80, &random)
         random = Randomness.of("trial of features", seed: seed)
         let forFeatures = draw(from: kindsForFeatures, perMille: 120, &random)
         return forHandovers + forRepairs + forDisks + forOperators + forLocks + forTransfers + forRivals + forFeatures

@@ -34,7 +34,7 @@ extension World {
         if lacksMachine { computer.change(to: .without("kv")) }
         defer { computer.change(to: .newest) }
         let wasOnlyCut = computer.process != nil
-        if wasOnlyCut { guard fillLog(of: late, petitioner) else { return false } }
+        if wasOnlyCut { guard fillLogs(of: [late], petitioner) != nil else { return false } }
         join(late, with: [home, other])
         let isReplaced = startUnread(computer, of: request.cluster, &random)
         guard isFilled else { return false }
@@ -44,7 +44,7 @@ extension World {
         if lacksMachine {
             // By then it has received the snapshot.
             wait(1_000_000_000)
-            guard fillLog(of: late, petitioner),
+            guard fillLogs(of: [late], petitioner) != nil,
                 fill(plan.options.logFilesBehind + 2, of: request.cluster, from: petitioner)
             else { return false }
             let isFree = advance(for: Self.healLimit) { computer.serving != nil && self.letsGo(computer) }
@@ -57,16 +57,6 @@ extension World {
         }
         for number in [home, other, late] { computers[number].disk.troubles = FileTroubles() }
         return areWhole(request.cluster, petitioner)
-    }
-
-    /// Has a cluster on a single node fill its log.
-    private func fillLog(of host: Int, _ petitioner: Petitioner) -> Bool {
-        var random = Randomness.of("neighbour", trialsHeld, seed: plan.seed)
-        var request = startRequest(&random, on: [host])
-        // A valid name with a word behind it is one too.
-        request.name = try! ClusterName("\(request.name)-neighbour")
-        return start(request, by: petitioner, at: host)
-            && fill(plan.options.logFilesBehind + 2, of: request.cluster, from: petitioner)
     }
 
     /// Reads all keys at a member while it installs the snapshot of another one. It may be busy, but must not report a fault.

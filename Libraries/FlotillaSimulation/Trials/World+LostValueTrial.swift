@@ -16,6 +16,10 @@ extension World {
             areWhole(cluster, petitioner)
         else { return false }
         takeSnapshots(of: cluster, petitioner)
+        guard let neighbour = fillLogs(of: members, petitioner), end(neighbour, petitioner), isGone(neighbour) else {
+            return false
+        }
+        _ = advance(for: 3_000_000_000) { self.lastValue(of: cluster) != nil }
         guard let lost = lastValue(of: cluster) else { return true }
         let uids = Set(servers(of: cluster).map(\.server.uid))
         report.count("values that were damaged on all members")
@@ -27,7 +31,7 @@ extension World {
         }
         guard serve(members) else { return false }
         // Longer than members wait for each other before they give the entry up.
-        for _ in 0..<random.pick([1, 12, 25]) {
+        for _ in 0..<random.pick([1, 12, 25, 25]) {
             let asked = servers(of: cluster).map { petitioner.value(ofKey: lost.key, in: $1.uid, on: $0, .consistent) }
             wait(1_000_000_000)
             if asked.contains(where: { petitioner.answer($0) != nil && petitioner.writer(ofValue: $0) != lost.writer })

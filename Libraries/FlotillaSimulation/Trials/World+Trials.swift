@@ -158,6 +158,20 @@ extension World {
         write(max(1, files * plan.options.walFileBytes / Petitioner.longBytes), to: cluster, from: petitioner)
     }
 
+    /// Starts a neighbour of the trial's cluster that fills the logs of some nodes. They then flush their other servers.
+    ///
+    /// - Returns: the neighbour; `nil` if it has failed.
+    func fillLogs(of hosts: [Int], _ petitioner: Petitioner) -> ClusterID? {
+        var random = Randomness.of("neighbour", trialsHeld, seed: plan.seed)
+        var request = startRequest(&random, on: hosts)
+        // A valid name with a word behind it is one too.
+        request.name = try! ClusterName("\(request.name)-neighbour")
+        guard start(request, by: petitioner, at: hosts[0]),
+            fill(plan.options.logFilesBehind + 2, of: request.cluster, from: petitioner)
+        else { return nil }
+        return request.cluster
+    }
+
     /// Has a cluster take so many long commands.
     func write(_ count: Int, to cluster: ClusterID, from petitioner: Petitioner) -> Bool {
         var missing = count
