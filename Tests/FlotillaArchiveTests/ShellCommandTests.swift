@@ -1,4 +1,5 @@
 import FlotillaControl
+import Foundation
 import Testing
 
 @testable import FlotillaArchive
@@ -21,5 +22,16 @@ import Testing
         let task = Task { try await ShellCommand(text: "exec sleep 3600").run(with: [:]) }
         task.cancel()
         #expect(try await task.value == 128 + 15)
+    }
+
+    @Test func `a command that ignores SIGTERM is killed after its grace period`() async throws {
+        let pipe = ["PIPE": FileManager.default.temporaryDirectory.appending(path: UUID().uuidString).path]
+        try #require(try await ShellCommand(text: #"mkfifo "$PIPE""#).run(with: pipe) == 0)
+        let deaf = ShellCommand(text: #"trap '' TERM; echo >"$PIPE"; exec sleep 3600"#, grace: .milliseconds(10))
+        let task = Task { try await deaf.run(with: pipe) }
+        // This ends when the other command ignores the signal.
+        #expect(try await ShellCommand(text: #"read line <"$PIPE"; rm "$PIPE""#).run(with: pipe) == 0)
+        task.cancel()
+        #expect(try await task.value == 128 + 9)
     }
 }

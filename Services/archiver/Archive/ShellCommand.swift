@@ -3,10 +3,9 @@ import Foundation
 
 /// A command of the operator's, run by the shell.
 struct ShellCommand {
-    /// How long a command has to end when the archiver stops. The systemd unit gives the archiver 30 seconds.
-    private static let grace = Duration.seconds(20)
-
     let text: String
+    /// How long a command has to end when the archiver stops. The systemd unit gives the archiver 30 seconds.
+    var grace: Duration = .seconds(20)
 
     /// A shell that redirects input and output, and is then replaced by the one that runs the text.
     var arguments: [String] { ["/bin/sh", "-c", #"exec /bin/sh -c "$1" </dev/null >&2"#, "sh", text] }
@@ -19,6 +18,6 @@ struct ShellCommand {
     func run(with variables: [String: String]) async throws(ControlFailure) -> Int32 {
         let environment = ProcessInfo.processInfo.environment.merging(variables) { _, new in new }
         let child = try ChildProcess(arguments, environment: environment, readsInput: false)
-        return await child.ended(grace: Self.grace)
+        return await child.ended(grace: grace)
     }
 }

@@ -48,6 +48,19 @@ import Testing
         #expect(releases(node) == [2], "the log waits for a file, and nothing on this node becomes durable")
     }
 
+    /// The truncation is in a later file, so the full file still counts the entries.
+    @Test func `a log file that is read at a start does not wait for truncated entries`() throws {
+        let fleet = try KernelFleet(3)
+        try fleet.start("c", on: [1, 2, 3])
+        fleet.run(milliseconds: 500)
+        let server = try #require(fleet.server("c", on: 1))
+        let last = server.core.durableIndex
+        fleet.kill(fleet[1])
+        let share = WALFileContents.Share(server: server.uid, last: last + 300, bytes: 100)
+        try fleet.restart(fleet[1], closedFiles: [WALFileContents(sequence: 1, shares: [share])])
+        #expect(fleet[1].kernel.closedFiles.first?.share(of: server.uid)?.last == last)
+    }
+
     /// The entries that take the places of the truncated ones can't be flushed: they wait for a log file.
     @Test func `a log file does not wait for entries that were truncated before it was closed`() async throws {
         let fleet = try KernelFleet(3)

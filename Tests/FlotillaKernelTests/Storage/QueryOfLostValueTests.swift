@@ -31,6 +31,12 @@ import Testing
         await files.run(milliseconds: 15_000)
         #expect(await files.get("a", on: 1).contains("write its value again"))
         #expect(await files.get("b", on: 1) == "second value")
+        // One job reads for the queries of a turn, and it fails as a whole.
+        let server = try #require(fleet.server("c", on: 1))
+        let clients = ["a", "b"].map { (key: $0, client: fleet.client(of: fleet[1])) }
+        for (key, client) in clients { files.sendQuery(for: key, from: client, to: server, .local) }
+        #expect(await files.answer(to: clients[0].client).contains("write its value again"))
+        #expect(await files.answer(to: clients[1].client).contains("fetched from the other members"))
         #expect(await files.put("a", "new"))
         await files.run(milliseconds: 500)
         #expect(await files.get("a", on: 1) == "new")

@@ -12,7 +12,11 @@ extension KernelFleet {
     /// - Parameters:
     ///   - damaged: servers with a damaged file.
     ///   - refused: a server with a file that the disk refuses to read at this start.
-    func restart(_ node: Node, damaged: Set<ServerUID> = [], refusing refused: ServerUID? = nil) throws {
+    ///   - closedFiles: the full files of its log.
+    func restart(
+        _ node: Node, damaged: Set<ServerUID> = [], refusing refused: ServerUID? = nil,
+        closedFiles: [WALFileContents] = []
+    ) throws {
         let unread = damaged.union([refused].compactMap { $0 })
         var replay = WALReplay()
         for record in node.log { try apply(record, to: &replay) }
@@ -29,6 +33,7 @@ extension KernelFleet {
             }
         recovered.tombstones = replay.nodeState.sortedTombstones
         recovered.peers = replay.nodeState.sortedPeers
+        recovered.closedFiles = closedFiles
         recovered.approvals = node.approvals
         try start(node, recovered)
     }
