@@ -22,8 +22,8 @@ CLOCKED := FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaContro
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
 # How the package in Benchmarks is built.
 PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
-# Makes two targets at a time.
-BESIDE = $(MAKE) --no-print-directory --jobs=2
+# Makes up to three targets at a time.
+BESIDE = $(MAKE) --no-print-directory --jobs=3
 
 help: ## lists the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
@@ -46,10 +46,11 @@ else
 test: ## builds and tests everything, as a change must before it lands (FILTER=KernelTests: one part)
 	ops/need-packages $(LIBRARIES) $(TOOLS) valgrind
 	$(BESIDE) test-sources test-build
-	$(BESIDE) --output-sync=recurse test-suites test-worlds test-pieces test-outside
+	$(BESIDE) --output-sync=recurse test-suites test-outside test-pieces test-worlds
 endif
 
-# The parts of `test`. Those with `nice` take the processor time that tests leave while they wait for clocks.
+# The parts of `test`. Those with `nice` take the processor time that tests leave while they wait for clocks. The
+# worlds come last, because they can use all cores to the end.
 test-sources: lint
 	ops/check
 
