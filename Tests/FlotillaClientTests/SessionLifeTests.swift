@@ -261,6 +261,15 @@ struct SessionLifeTests {
             // The client sends all that it can before this query.
             _ = try await bench.adder.query(Nothing())
             #expect(bench.nodes[0].commands.count == 8_192)
+            // A command that can't wait says what holds it up. The sum below shows that it is never applied.
+            let error = await #expect(throws: FlotillaError.self) {
+                _ = try await bench.adder.process(1, timeout: .milliseconds(100))
+            }
+            let reason =
+                "it could not be sent before the deadline: an older command of this client to \(bench.cluster.name) "
+                + "still waits for its reply, and 8191 have followed it"
+            #expect(error?.code == .timeout)
+            #expect(error?.message == reason)
             let item = try #require(held.value)
             let applied = try #require(leader.value).apply(item)
             guard case .bytes(let frame) = bench.cluster.results([applied], from: bench.nodes[0]) else { return }

@@ -206,6 +206,17 @@ private enum Sample {
         #expect(short.clusters.count == 1 && short.matching == 2)
     }
 
+    @Test func `a peer that came back empty is named while members are missing`() throws {
+        func problems(missing: UInt64) throws -> [String] {
+            let peer = NodeOverview.Peer(
+                name: try NodeName("n3"), address: NodeAddress(host: "10.0.0.3", port: 7401), isUp: true,
+                values: [NamedValue("missing_members", missing)])
+            return FleetView(Fleet(nodes: [try Sample.node("n1", [], peers: [peer])])).nodes[0].problems
+        }
+        #expect(try problems(missing: 2) == ["n3 came back empty: 2 members missing"])
+        #expect(try problems(missing: 0).isEmpty)
+    }
+
     @Test func `members that differ are trouble, whoever leads`() throws {
         func fleet(differing: UInt64) throws -> Fleet {
             let servers = try ["a", "b"].map { name in
