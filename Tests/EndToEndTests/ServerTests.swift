@@ -54,6 +54,7 @@ import Testing
             for name in ["n2", "n3"] { try await cluster[name].killed() }
             let asked = try await run("server", "shrink", "kv@n1")
             #expect(asked.status == 0 && asked.output.contains("Nothing was done"), "\(asked.error)")
+            #expect(asked.output.hasPrefix("Acknowledged writes may be lost"), "\(asked.output)")
             #expect(try await run("put", "a", "2", "--timeout", "2").status != 0)
             #expect(try await run("server", "shrink", "kv@n1", "--yes").status == 0)
             #expect(try await run("put", "a", "3").status == 0)

@@ -36,7 +36,8 @@ groups:
             Their commands and consistent queries are refused. A leader needs a majority of a cluster's members: see which
             nodes are down (flotilla_up) or can't reach each other (flotilla_peer_up) and bring them back. While all are
             up, ask `flotilla --cluster NAME member list` and `flotilla overview` for halted and lost members. Only when a
-            majority is lost for good: `flotilla server shrink`.
+            majority is lost for good: `flotilla server shrink`. It may lose acknowledged writes, and the missing disks
+            must never start again.
       - alert: FlotillaServerHalted
         expr: flotilla_servers_in_state{state="halted"} > 0
         for: 1m

@@ -55,6 +55,7 @@ public enum ControlCommandLine {
         } catch {
             let failure = failure(error)
             context.errors.line("\(program.configuration.commandName ?? ""): \(failure)")
+            if let advice = failure.advice { context.errors.line(advice) }
             return failure.exitCode
         }
     }

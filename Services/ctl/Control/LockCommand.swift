@@ -67,7 +67,7 @@ struct LockCommand: ControlCommand {
             throw ControlFailure(Status.lost, "\(lost); the command was ended")
         } catch let error as FlotillaError {
             let isLate = wait != nil && error.code == .timeout
-            throw ControlFailure(isLate ? Status.late : Status.unavailable, error.description)
+            throw ControlFailure(isLate ? Status.late : Status.unavailable, reporting: error)
         }
         guard status == 0 else { throw ProgramEnded(status: status) }
     }

@@ -72,7 +72,12 @@ struct MemberCommand: ParsableCommand {
 
     struct Remove: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Removes a member; what is on the disk of its node stays there unless it is told otherwise.")
+            abstract: "Removes a member; what is on the disk of its node stays there unless it is told otherwise.",
+            discussion: """
+                After --delete the node keeps what the server had for a week, where there is room \
+                (`flotilla-archiver discarded`). `flotilla-archiver restore --discarded` brings it back as a new \
+                cluster.
+                """)
 
         @Argument(help: ArgumentHelp("The member, by its cluster and its node.", valueName: "cluster@node"))
         var member: String

@@ -77,9 +77,14 @@ struct ServerCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Makes a server the only member of its cluster. Unsafe: for when the majority is lost for good.",
             discussion: """
-                What was acknowledged and is not in this server's log is lost. Should the other members come back, they are \
-                told, and never vote or lead again. Without --yes nothing is done, and what would be is said.
+                \(Shrink.warning) If they must start, let it be only while this server's node runs: it tells them \
+                that they are out. Without --yes nothing is done, and what would be is said.
                 """)
+
+        private static let warning = """
+            Acknowledged writes may be lost: all that are not in this server's log. The missing disks must never \
+            start again: their members could elect a leader and take commands, which would be lost.
+            """
 
         @OptionGroup var target: Target
         @Flag(help: "Do it.") var yes = false
@@ -100,6 +105,7 @@ struct ServerCommand: ParsableCommand {
             }
             let values = Dictionary(found.values.map { ($0.name, $0.value) }) { first, _ in first }
             let leader = found.leader.map { "\($0)" } ?? "nobody"
+            context.output.line(Self.warning)
             context.output.line(
                 "\(server) is \(found.state), led by \(leader); its log ends at \(values["last_index"] ?? 0), of which "
                     + "\(values["commit_index"] ?? 0) is known to be committed. It would be the only one of "

@@ -87,7 +87,11 @@ struct StoreCommand: ParsableCommand {
 
     struct Reset: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Takes the node out of a store, and deletes what it has of it.")
+            abstract: "Takes the node out of a store, and deletes what it has of it.",
+            discussion: """
+                The node keeps what its store held for a week, where there is room (`flotilla-archiver discarded`). \
+                `flotilla-archiver restore --discarded` brings it back as a new cluster.
+                """)
 
         @OptionGroup var target: Target
         @OptionGroup var global: GlobalOptions

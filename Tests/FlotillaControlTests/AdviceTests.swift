@@ -1,0 +1,64 @@
+import FlotillaTestNode
+import FlotillaWire
+import Testing
+
+@testable import FlotillaControl
+
+@Suite("Advice and warnings about steps that lose data", .timeLimit(.minutes(1)))
+struct AdviceTests {
+    @Test("Without a leader the harmless steps come first, and shrinking comes last with a warning")
+    func withoutLeader() async throws {
+        try await withNode { cluster in
+            { received in
+                guard case .request(.locate) = received else { return [] }
+                return [.respond(cluster.located(at: cluster.nodes[0], leader: nil))]
+            }
+        } _: { endpoint, _ in
+            await withTaskGroup(of: Ran.self) { group in
+                for command in [["put", "a", "b"], ["leader"], ["member", "list"]] {
+                    group.addTask { await flotilla(command + ["--timeout", "3", "--endpoints", endpoint]) }
+                }
+                for await ran in group {
+                    #expect(ran.exitCode == 4)
+                    #expect(ran.errors.hasPrefix("flotilla: no_leader: "), "\(ran.errors)")
+                    #expect(ran.errors.hasSuffix(Self.advice), "\(ran.errors)")
+                }
+            }
+        }
+    }
+
+    @Test("Other errors do not advise to shrink, nor does one that names a leader")
+    func otherErrors() throws {
+        let leader = try ServerID("kv@n1")
+        #expect(ControlFailure(FlotillaError(.noLeader, "out of reach", leader: leader)).advice == nil)
+        #expect(ControlFailure(FlotillaError(.unreachable, "no node answers")).advice == nil)
+    }
+
+    @Test("A command that has done a part of its work keeps the advice")
+    func partlyDone() {
+        let failure = ControlFailure(FlotillaError(.noLeader, "nobody leads")).following("kv@n2 was added")
+        #expect(failure.advice != nil)
+    }
+
+    @Test(
+        "The help of a command that loses data says so, or how to get it back",
+        arguments: [
+            (["server", "shrink"], "Acknowledged writes may be lost"),
+            (["server", "shrink"], "The missing disks must never start again"),
+            (["store", "reset"], "flotilla-archiver restore --discarded"),
+            (["member", "remove"], "flotilla-archiver restore --discarded"),
+        ])
+    func help(_ command: [String], _ text: String) async {
+        let ran = await flotilla(command + ["--help"])
+        let unwrapped = ran.output.split(whereSeparator: \.isWhitespace).joined(separator: " ")
+        #expect(unwrapped.contains(text), "\(ran.output)")
+    }
+
+    private static let advice = """
+        If this lasts, a majority of the members may be down. Start their nodes, with the right disks mounted.
+        If they run, check the network between them.
+        Only if those disks are lost for good, use `flotilla server shrink`.
+        It may lose acknowledged writes, and the missing disks must never start again.
+
+        """
+}
