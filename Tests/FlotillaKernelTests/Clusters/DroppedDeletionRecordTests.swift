@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaStorage
 import FlotillaWire
 import Testing
 
@@ -30,5 +31,38 @@ import Testing
         await files.run(milliseconds: 1_100)
         #expect(fleet[2].kernel.droppedEnd.at > 0)
         #expect(try fleet.start("c", on: [1, 2, 3]).notStarted.isEmpty)
+    }
+
+    @Test func `a member that returns too late is refused, and keeps its name until it is deleted`() async throws {
+        var configuration = KernelConfiguration()
+        configuration.deletionsMax = 4
+        let fleet = try KernelFleet(3, configuration: configuration)
+        let files = try await FleetFiles(fleet)
+        let old = try fleet.start("c", on: [1, 2, 3])
+        fleet.kill(fleet[3])
+        try await delete("c", fleet, files)
+        for number in 1...8 {
+            try fleet.start("d\(number)", on: [1, 2])
+            try await delete("d\(number)", fleet, files)
+        }
+        await files.run(milliseconds: 2_000)
+        try await files.restart(3)
+        await files.run(milliseconds: 3_000)
+        let reasons = fleet[3].events.compactMap { event -> String? in
+            guard case .memberRefused(_, _, let reason) = event else { return nil }
+            return reason
+        }
+        #expect(reasons.count == 2, "each of the other nodes refuses")
+        for reason in reasons {
+            #expect(reason.hasPrefix("cluster c may have been deleted"))
+            #expect(reason.hasSuffix("(flotilla server delete)"))
+        }
+        #expect(fleet.server("c", on: 1) == nil && fleet.server("c", on: 2) == nil)
+
+        let new = try fleet.start("c", on: [1, 2, 3])
+        #expect(new.notStarted.map(\.node) == [fleet[3].name])
+        #expect(fleet.server("c", on: 3)?.creation.clusterID == old.cluster)
+        try fleet[3].kernel.deleteServer(of: ClusterName("c"))
+        #expect(await files.run { fleet.server("c", on: 3)?.creation.clusterID == new.cluster })
     }
 }

@@ -1,11 +1,13 @@
 import FlotillaConsensus
+import FlotillaStorage
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
 
-/// Two of three nodes get other addresses at the same time.
+/// Nodes pass on each other's addresses.
 @Suite struct NodeAddressChangeTests {
+    /// Two of three nodes get other addresses at the same time.
     @Test func `they find each other through the third, and go on without it`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)
@@ -19,5 +21,27 @@ import Testing
         fleet.kill(fleet[3])
         #expect(fleet.run { fleet.leader(of: "c") != nil })
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 1)
+    }
+
+    /// At the reported address nobody answers, or the third node does.
+    @Test(arguments: [false, true])
+    func `a reported address at which the node does not answer is not stored`(isTaken: Bool) throws {
+        let fleet = try KernelFleet(3)
+        fleet.run(milliseconds: 50)
+        fleet.kill(fleet[2])
+        let (id, known) = (fleet[2].id, fleet[2].address)
+        let reported = isTaken ? fleet[3].address : NodeAddress(host: "elsewhere", port: 2)
+        let peer = try #require(fleet[1].kernel.peersByID[id])
+        fleet[1].kernel.receiveAddresses([PeerMessage.Place(node: id, address: reported)])
+        #expect(peer.reportedAddress == reported)
+        // The two addresses are dialled in turn.
+        let failures = peer.dialFailures + 4
+        #expect(fleet.run { peer.dialFailures >= failures })
+        #expect(peer.address == known && !peer.isUp)
+        let stored = fleet[1].log.compactMap { record -> NodeAddress? in
+            guard case .peer(let node) = record, node.nodeID == id else { return nil }
+            return node.address
+        }
+        #expect(Set(stored) == [known])
     }
 }

@@ -3,6 +3,7 @@ import FlotillaWire
 import Foundation
 import Glibc
 import NIOCore
+import Synchronization
 import Testing
 
 /// Real files in a temporary directory.
@@ -106,6 +107,19 @@ import Testing
         }
         // One of the last lines.
         #expect(String(decoding: memory.bytes[..<count], as: UTF8.self).contains("[stack]"))
+    }
+
+    /// Linux refuses to sync `/proc` with `EINVAL`. In a process of its own, since the note is kept for a process.
+    @Test func `a directory that can't be synced is no error, and is noted for the warning`() async throws {
+        await #expect(processExitsWith: .success) {
+            let files = AsyncFiles()
+            try await files.perform(.syncDirectory(path: NSTemporaryDirectory()))
+            let wasNoted = PosixFileSystem.skipsDirectorySyncs.load(ordering: .relaxed)
+            try #require(!wasNoted)
+            try await files.perform(.syncDirectory(path: "/proc"))
+            let isNoted = PosixFileSystem.skipsDirectorySyncs.load(ordering: .relaxed)
+            try #require(isNoted)
+        }
     }
 
     @Test func `directories are created and listed, and files renamed`() async throws {
