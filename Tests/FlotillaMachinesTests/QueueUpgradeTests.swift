@@ -47,17 +47,49 @@ import Testing
         let later = Queue.Command.enqueueLater(ByteBuffer(string: "later"), milliseconds: 60_000)
         let worker = try queue.openSession()
         // Long enough that a few of them make a snapshot.
-        for _ in 1...count { try queue.process(.enqueue(ByteBuffer(repeating: 1, count: 1_500))) }
+        var bodies = (1...count).map { ByteBuffer(repeating: UInt8($0), count: 1_500) }
+        for body in bodies { try queue.process(.enqueue(body)) }
         #expect(try queue.process(.consume(prefetch: 2, working: 1), in: worker) == .done(count: 1))
+        // The worker keeps messages 1 and 2. The taker settles the others, one after the other.
+        let taker = try queue.openSession()
+        #expect(try queue.process(.subscribe(prefetch: 1), in: taker) == .done(count: 1))
+        var received: [Queue.Delivery] = []
+        var next = 3
+        func passMessage() throws {
+            let body = ByteBuffer(string: "message \(bodies.count + 1)")
+            bodies.append(body)
+            #expect(try queue.process(.enqueue(body)) == .enqueued(id: UInt64(bodies.count), isNew: true))
+            // A delivery may be lost with a leader, or come twice with the same number and count.
+            #expect(try queue.process(.resume, in: taker) == .done(count: 1))
+            let fresh = try queue.takeMessages(to: taker).flatMap(\.list).filter { !received.contains($0) }
+            let due = Queue.Delivery(id: UInt64(next), count: 1, body: bodies[next - 1])
+            #expect(!fresh.isEmpty && fresh.allSatisfy { $0 == due }, "message \(next) comes, and no other")
+            #expect(try queue.process(.settle([due.id]), in: taker) == .done(count: 1))
+            received.append(due)
+            next += 1
+        }
+        func passMessagesForThreeSeconds() throws {
+            for _ in 1...3 {
+                try passMessage()
+                try queue.advance(by: .seconds(1))
+            }
+        }
         for member in queue.members {
             #expect(throws: FlotillaError.self) { try queue.process(later) }
             queue.stop(member)
+            try passMessage()
             queue.install(Queue.self, on: member)
             queue.start(member)
-            try queue.advance(by: .seconds(3))
+            try passMessagesForThreeSeconds()
         }
-        try queue.advance(by: .seconds(3))
-        #expect(try queue.process(later) == .enqueued(id: UInt64(count + 1), isNew: true))
+        try passMessagesForThreeSeconds()
+        #expect(try queue.process(later) == .enqueued(id: UInt64(bodies.count + 1), isNew: true))
+        #expect(try queue.process(.leave(working: 0), in: taker) == .done(count: 1))
+        guard case .messages(let waiting) = try queue.query(.ready(after: 0, limit: 1_000)) else {
+            throw FlotillaError(.malformed, "no messages")
+        }
+        let unsettled = Array(bodies.dropFirst(next - 1))
+        #expect(waiting.map(\.body) == unsettled)
         #expect(try status(queue).delayed == 1)
         #expect(try queue.process(.changeLimits(Queue.LimitChanges(deliveriesMax: 1))) == .done(count: 1))
         // Version 0 did not listen to what the worker works on.
