@@ -62,7 +62,10 @@ extension Kernel {
         guard server.core.endIndex == nil else {
             return FlotillaError(.busy, "node \(identity.name) is still deleting another cluster named \(name)")
         }
-        return FlotillaError(.clusterExists, "node \(identity.name) already has a cluster named \(name)")
+        let advice =
+            server.core.leader == nil
+            ? "; if it was deleted while this node was away, delete what is left of it (flotilla server delete)" : ""
+        return FlotillaError(.clusterExists, "node \(identity.name) already has a cluster named \(name)\(advice)")
     }
 
     private func memberHere(of request: PeerMessage.StartServer) throws(FlotillaError) -> Member {

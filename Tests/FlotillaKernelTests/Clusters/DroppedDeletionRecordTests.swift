@@ -61,6 +61,8 @@ import Testing
 
         let new = try fleet.start("c", on: [1, 2, 3])
         #expect(new.notStarted.map(\.node) == [fleet[3].name])
+        let taken = fleet[3].kernel.nameIsTaken(by: try #require(fleet.server("c", on: 3)))
+        #expect(taken.code == .clusterExists && taken.message.hasSuffix("(flotilla server delete)"))
         #expect(fleet.server("c", on: 3)?.creation.clusterID == old.cluster)
         try fleet[3].kernel.deleteServer(of: ClusterName("c"))
         #expect(await files.run { fleet.server("c", on: 3)?.creation.clusterID == new.cluster })
