@@ -36,9 +36,7 @@ extension Kernel {
             let ticket = ticket(correlation, on: link, timeout: timeout)
             withServer(uid, link, correlation) { openSession(of: $0, home: home, for: ticket) }
         case .keepSessions(let uid, let sessions):
-            withServer(uid, link, correlation) {
-                respond(renew(sessions, of: $0, over: link), to: link, correlation: correlation)
-            }
+            withServer(uid, link, correlation) { renew(sessions, correlation, of: $0, over: link) }
         case .endSessions(let uid, let sessions):
             withServer(uid, link, correlation) {
                 respond(end(known: sessions, of: $0), to: link, correlation: correlation)

@@ -63,26 +63,49 @@ extension Kernel {
 
     // MARK: Keeping alive
 
-    func renew(_ sessions: [UInt64], of server: HostedServer, over link: Link) -> ClientResponse {
+    func renew(_ sessions: [UInt64], _ correlation: UInt64, of server: HostedServer, over link: Link) {
         attach(sessions, of: server, to: link)
         for id in sessions where !server.machine.sessions.contains(id) && !knowsAllSessions(server) {
             // A follower notes them, too: it may lag behind, and sends messages to the clients of its node.
             guard server.sessions.earlyKeepAlives.count < configuration.sessionsPerCluster else { break }
             server.sessions.earlyKeepAlives[id] = EarlyKeepAlive(link: link.id, at: now)
         }
-        guard server.core.role == .leader else { return .error(notLeader(server)) }
+        guard server.core.role == .leader else {
+            return respond(.error(notLeader(server)), to: link, correlation: correlation)
+        }
         for id in sessions where server.machine.sessions.contains(id) { server.sessions.lastSeen[id] = now }
-        guard let gone = sessions.first(where: { isGone($0, from: server) }) else { return .done }
-        return .error(
-            FlotillaError(.sessionExpired, "\(server.creation.clusterName) knows session \(gone) no more"))
+        let unknown = sessions.filter { !server.machine.sessions.contains($0) }
+        if let gone = unknown.first(where: { wouldKnow($0, server) }) {
+            respond(.error(Self.expired(gone, in: server.creation.clusterName)), to: link, correlation: correlation)
+        } else if let ending = sessions.first(where: server.sessions.ending.contains) {
+            // It has not ended yet, but its client must not count on another lease.
+            let reason = "session \(ending) of \(server.creation.clusterName) is ending"
+            respond(.error(FlotillaError(.busy, reason)), to: link, correlation: correlation)
+        } else if !unknown.isEmpty, knowsAllSessions(server) {
+            lookUpConsistently(unknown, correlation, in: server, for: link.id)
+        } else {
+            respond(.done, to: link, correlation: correlation)
+        }
     }
 
-    /// Whether a leader knows that a session does not exist, or not any more. A busy leader has nearly always committed
-    /// more than it has applied, but the number of a session is the index of the entry that begins it.
-    private func isGone(_ session: UInt64, from server: HostedServer) -> Bool {
-        guard !server.machine.sessions.contains(session) else { return false }
-        let isApplied = server.failure == nil && server.hasMachine && session <= server.applied.rawValue
-        return isApplied || knowsAllSessions(server)
+    /// Whether a server has applied the entry that begins a session: the number of a session is the index of that entry.
+    func wouldKnow(_ session: UInt64, _ server: HostedServer) -> Bool {
+        server.failure == nil && server.hasMachine && session <= server.applied.rawValue
+    }
+
+    /// Answers a keep-alive for sessions that are later than all that a leader has applied. They never began, or a newer
+    /// leader has opened them. So they have expired only if a majority confirms this leader.
+    private func lookUpConsistently(
+        _ sessions: [UInt64], _ correlation: UInt64, in server: HostedServer, for link: LinkID
+    ) {
+        let cluster = server.creation.clusterName
+        respondOnceConfirmed(server, to: link, correlation: correlation) { machine in
+            sessions.first { !machine.sessions.contains($0) }.map { .error(Self.expired($0, in: cluster)) } ?? .done
+        }
+    }
+
+    private static func expired(_ session: UInt64, in cluster: ClusterName) -> FlotillaError {
+        FlotillaError(.sessionExpired, "\(cluster) knows session \(session) no more")
     }
 
     /// Only a leader that has applied everything from before its term knows which sessions there are.

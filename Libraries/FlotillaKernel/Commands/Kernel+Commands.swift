@@ -131,16 +131,26 @@ extension Kernel {
     }
 
     /// Tells a client the indexes of commands for which it wants to know no more than that. Commands of ended sessions
-    /// are rejected: they are in the log, but skipped there.
+    /// are rejected: they are in the log, but skipped there. A session that is later than all that this leader has applied
+    /// may be that of a newer leader, so its client must not give it up.
     private func answerAppended(_ items: [AppendedItem], of server: HostedServer, to link: Link) {
         let table = server.machine.sessions
         var appended: [AppendedItem] = []
         var skipped: [UInt64] = []
+        var doubtful: [UInt64] = []
         for item in items {
+            if let session = item.session, !wouldKnow(session, server) {
+                doubtful.append(item.correlation)
+                continue
+            }
             let hasEnded = item.session.map { !table.contains($0) || server.sessions.ending.contains($0) } ?? false
             if hasEnded { skipped.append(item.correlation) } else { appended.append(item) }
         }
         reject(skipped, server: server.uid, error(for: .unknownSession, by: server), on: link)
+        if !doubtful.isEmpty {
+            let reason = "\(server.creation.id) has never heard of the session of this command; another member may lead"
+            reject(doubtful, server: server.uid, FlotillaError(.outcomeUnknown, reason), on: link)
+        }
         guard !appended.isEmpty else { return }
         link.writeResults(.results, server: server.uid, term: server.core.term) { buffer in
             for item in appended {

@@ -208,7 +208,11 @@ extension Kernel {
                 ChangeWaiter(
                     change: changed, ticket: ticket, isForVote: isForVote, isNew: before.member(member) == nil))
         } catch {
-            respond(.error(error), to: ticket)
+            guard error.code == .unknownMember || error.code == .alreadyMember else {
+                return respond(.error(error), to: ticket)
+            }
+            // Clients take these for success, and may delete the member then. But a newer leader may have changed the members.
+            respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation) { _ in .error(error) }
         }
     }
 

@@ -61,6 +61,23 @@ extension Kernel {
         serve(ticket, .consistent, 1, by: server)
     }
 
+    /// Responds to a request once a majority has confirmed a leader. For answers that a deposed leader could get wrong.
+    func respondOnceConfirmed(
+        _ leader: HostedServer, to link: LinkID, correlation: UInt64,
+        _ answer: @escaping (HostedMachine) -> ClientResponse
+    ) {
+        var ticket = WaitingReads.Ticket(link: link, body: ByteBuffer(), deadline: now + configuration.readPatience)
+        ticket.isForLeader = true
+        ticket.look = { [unowned self] result in
+            guard let link = links[link] else { return }
+            switch result {
+            case .success(let state): respond(answer(state.machine), to: link, correlation: correlation)
+            case .failure(let error): respond(.error(error), to: link, correlation: correlation)
+            }
+        }
+        serve(ticket, .consistent, 0, by: leader)
+    }
+
     /// Refuses a query if there is no state that could answer it.
     private func mayAnswer(_ ticket: WaitingReads.Ticket, _ server: HostedServer) -> Bool {
         guard let refusal = refusalOfAnswers(by: server) else { return true }

@@ -1,0 +1,29 @@
+import FlotillaConsensus
+import FlotillaWire
+import Testing
+
+@testable import FlotillaKernel
+
+/// Clients take `unknownMember` and `alreadyMember` for success. A leader that is cut off may not know the members any more.
+@Suite struct DeposedLeaderChangeTests {
+    @Test(arguments: [false, true])
+    func `a leader that is cut off does not say that a change is needless`(isRemoval: Bool) throws {
+        let fleet = try KernelFleet(4)
+        try fleet.start("c", on: [1, 2, 3])
+        fleet.run(milliseconds: 500)
+        let leader = try #require(fleet.leader(of: "c"))
+        let server = try #require(fleet.server("c", on: leader))
+        let client = fleet.client(of: fleet[leader])
+        let stranger = ServerID(cluster: server.creation.clusterName, node: fleet[4].name)
+        let change: MemberChange = isRemoval ? .remove(stranger) : .add(on: fleet[leader].name, .voter)
+        func errorOfChange() -> FlotillaError.Code? {
+            let asked = client.ask(.changeMembers(server.uid, change, waits: true, timeoutMilliseconds: 10_000))
+            #expect(fleet.run { client.response(asked) != nil })
+            return if case .error(let error)? = client.response(asked) { error.code } else { nil }
+        }
+        #expect(errorOfChange() == (isRemoval ? .unknownMember : .alreadyMember))
+        for other in 1...3 where other != leader { fleet.cut(fleet[leader], fleet[other]) }
+        try #require(server.core.role == .leader)
+        #expect(errorOfChange() == .notLeader)
+    }
+}
