@@ -55,6 +55,12 @@ extension SimulatedDisk {
         return "sector \(sector) of \(victim.path) can't be read any more"
     }
 
+    /// Lets the sector of a file go bad that has a certain byte.
+    func spoilSector(of path: String, at offset: Int) {
+        names.files.first { $0.path == path }?.file.spoil(DiskFile.sectors(offset..<offset + 1).lowerBound)
+        counts.badSectors += 1
+    }
+
     /// Turns a bit over in some entry of a segment in a directory.
     ///
     /// - Returns: whether there was one.

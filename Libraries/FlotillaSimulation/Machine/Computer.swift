@@ -21,6 +21,8 @@ package final class Computer {
     package internal(set) var isRefusing = false
     /// Whether its disk is an old copy, which has forgotten what the node has promised since: nobody may let it take part.
     var isOldCopy = false
+    /// Whether its disk was ever replaced by an empty one.
+    private(set) var wasWiped = false
     /// Whether its node lets clusters run only the versions of machines that an operator has approved.
     var waitsForApprovals = false
     /// How many processes it has seen.
@@ -169,6 +171,7 @@ package final class Computer {
     package func wipe() {
         kill("its disk is replaced")
         disk.wipe()
+        wasWiped = true
         lastNodeID = .none
         world.checker.wiped(number)
         isDamaged = false

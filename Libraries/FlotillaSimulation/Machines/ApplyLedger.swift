@@ -56,15 +56,22 @@ package final class ApplyLedger: @unchecked Sendable {
                 + "\(lines[position].owner + 1) had there")
     }
 
-    /// The machines of a node, each watched. It knows that of lists up to a version, and one machine not at all.
+    /// The machines of a node, each watched.
+    ///
+    /// - Parameters:
+    ///   - highest: the newest version that the node has of any machine.
+    ///   - absent: a machine that the node does not have.
+    ///   - outgrown: a machine of which it has only version 1.
     package func machines(
-        of owner: Int, highest: MachineVersion = 0, without absent: String? = nil
+        of owner: Int, highest: MachineVersion = 0, without absent: String? = nil, outgrowing outgrown: String? = nil
     ) -> MachineRegistry {
         var plain = MachineRegistry.shipped
         plain.register(AppendList.self, as: "list")
+        plain.register(Withholder.self, as: Withholder.name)
+        let newest = ["list": highest, "queue": min(highest, Queue.versions.upperBound)]
         var watched = MachineRegistry()
         for name in plain.names where name != absent {
-            let versions = 0...(name == "list" ? highest : 0)
+            let versions = name == outgrown ? 1...1 : 0...(newest[name] ?? 0)
             watched.register(name, versions: versions) { [plain, self] configuration in
                 let machine = try plain.makeMachine(named: name, configuration: configuration)
                 // Of clusters of one name, each has other settings, and the first has none.

@@ -246,7 +246,7 @@ extension WorldOptions {
         // A node that ends because its disk hangs would give up its leaderships anyway.
         if trials.contains(where: { $0.kind == .stalledDisk }) { diskHangMilliseconds = 3_600_000 }
         // No snapshot may cover the entries that are flushed there.
-        if trials.contains(where: { $0.kind == .lateFlush || $0.kind == .coveredRepair }) {
+        if trials.contains(where: { [.lateFlush, .coveredRepair, .secondMember].contains($0.kind) }) {
             (snapshotBytes, snapshotInterval, memoryTableBytes) = (1 << 30, 4_096, 1 << 30)
         }
         // One segment must have room for the entries on both sides of a snapshot.

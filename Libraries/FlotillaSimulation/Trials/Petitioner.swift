@@ -11,6 +11,8 @@ final class Petitioner: ClientConnectionOwner {
     private var connections: [Int: ClientConnection] = [:]
     private var last: UInt64 = 0
     private var answers: [UInt64: ByteBuffer] = [:]
+    private var entries: [UInt64: AppliedEntry] = [:]
+    private var messages: [ByteBuffer] = []
     private var responses: [UInt64: ClientResponse] = [:]
     private var listeners: [UInt64: () -> Void] = [:]
     private var settled: Set<UInt64> = []
@@ -58,16 +60,21 @@ final class Petitioner: ClientConnectionOwner {
     func append(
         _ element: UInt64, to server: ServerUID, on node: Int, session: CommandPrefix.Session? = nil
     ) -> UInt64 {
-        submit(to: server, on: node, session: session) { buffer, _ in
-            AppendList.Command(key: 0, element: element).encode(into: &buffer)
-        }
+        submit(AppendList.Command(key: 0, element: element), to: server, on: node, CommandPrefix(session: session))
     }
 
     /// How many keys of a store it writes.
     static let keys = 12
 
+    /// Gives a server any command.
+    func submit(
+        _ command: some WireCodable, to server: ServerUID, on node: Int, _ prefix: CommandPrefix = CommandPrefix()
+    ) -> UInt64 {
+        submit(to: server, on: node, prefix: prefix) { buffer, _ in command.encode(into: &buffer) }
+    }
+
     private func submit(
-        to server: ServerUID, on node: Int, session: CommandPrefix.Session? = nil,
+        to server: ServerUID, on node: Int, prefix: CommandPrefix = CommandPrefix(),
         _ encode: (inout ByteBuffer, UInt64) -> Void
     ) -> UInt64 {
         send(to: node) { buffer, number in
@@ -75,7 +82,7 @@ final class Petitioner: ClientConnectionOwner {
                 let start = buffer.writerIndex
                 CommandBatch.begin(target: server, into: &buffer)
                 CommandBatch.append(correlation: number, into: &buffer) {
-                    CommandPrefix(session: session).encode(into: &$0)
+                    prefix.encode(into: &$0)
                     encode(&$0, number)
                 }
                 CommandBatch.setCount(1, from: start, in: &buffer)
@@ -127,6 +134,15 @@ final class Petitioner: ClientConnectionOwner {
     /// What a command or a query has given.
     func answer(_ number: UInt64) -> ByteBuffer? { answers[number] }
 
+    /// The entry of a command that was answered.
+    func entry(_ number: UInt64) -> AppliedEntry? { entries[number] }
+
+    /// Takes the messages that machines have sent to its sessions since the last time.
+    func takeMessages() -> [ByteBuffer] {
+        defer { messages = [] }
+        return messages
+    }
+
     /// The number of the command that wrote a value that a query has given; 0 where there is none.
     func writer(ofValue query: UInt64) -> UInt64 {
         // An answer that can't be read counts as none: the trial then says that the value is lost.
@@ -165,9 +181,10 @@ final class Petitioner: ClientConnectionOwner {
         do {
             switch type {
             case .results, .answers:
-                var results: [(number: UInt64, bytes: ByteBuffer)] = []
-                _ = try ResultBatch.decode(body) { results.append(($0, $2)) }
+                var results: [(number: UInt64, index: LogIndex, bytes: ByteBuffer)] = []
+                let term = try ResultBatch.decode(body) { results.append(($0, $1, $2)) }.term
                 for result in results {
+                    entries[result.number] = AppliedEntry(index: result.index, term: term)
                     answers[result.number] = result.bytes
                     settled.insert(result.number)
                     listeners.removeValue(forKey: result.number)?()
@@ -180,6 +197,8 @@ final class Petitioner: ClientConnectionOwner {
                     listeners[number] = nil
                     refusals[number] = rejected.error
                 }
+            case .sessionEvents:
+                for case .message(let bytes, _) in try SessionEvents(wholePiece: body).events { messages.append(bytes) }
             default: responses[correlation] = try ClientResponse.decode(type, body: body)
             }
         } catch {

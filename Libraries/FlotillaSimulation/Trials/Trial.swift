@@ -33,11 +33,19 @@ package struct Trial: Equatable, Sendable {
         case coveredRepair = "a segment is damaged of which a snapshot covers the beginning"
         case keptData = "a cluster is deleted, and what its nodes keep of it is read"
         case lostValue = "a value is damaged on all members, and then written again"
+        case badSector = "a value lies in a sector that one member can't read"
         case approvals = "a new version of a machine waits for an operator's approval"
         case memberEffects = "a machine has effects on each of its members"
         case lostRights = "a client loses its rights while it is connected"
         case ownReads = "applications read the machines of their own nodes while the leader changes"
         case mistakes = "an operator asks for what makes no sense"
+        case consumers = "consumers share a queue while nodes stand still"
+        case vainCommands = "commands are given up, skipped and overwritten"
+        case newerCode = "a node's code can't run its cluster's version any more"
+        case administrators = "two administrators change the members while nodes are down"
+        case secondMember = "the only member has a damaged entry, and gets a second member"
+        case lateMember = "members are deleted while others can't hear of it"
+        case emptyNode = "a node comes back empty, and its member is replaced"
 
         /// What it is called in commands.
         package var name: String { "\(self)" }
@@ -67,6 +75,14 @@ package struct Trial: Equatable, Sendable {
     /// What faults never lead to. These trials need no luck, so few worlds hold them.
     private static let kindsForFeatures: [Kind] = [.keptData, .approvals, .memberEffects, .ownReads, .mistakes]
 
+    /// What clients with sessions, and new code, lead to.
+    private static let kindsForClients: [Kind] = [.consumers, .consumers, .vainCommands, .vainCommands, .newerCode]
+
+    /// What changes of members lead to.
+    private static let kindsForMembers: [Kind] = [
+        .administrators, .administrators, .secondMember, .lateMember, .emptyNode,
+    ]
+
     /// The trials of a seed: one in more than half of all worlds, and more where a world has little else.
     ///
     /// - Parameter kind: the only kind there is to be, in every world; `nil` for any.
@@ -91,10 +107,17 @@ package struct Trial: Equatable, Sendable {
         random = Randomness.of("trial of handovers", seed: seed)
         let forHandovers = draw(from: [.handovers], perMille: 60, &random)
         random = Randomness.of("trial of repairs", seed: seed)
-        let forRepairs = draw(from: [.coveredRepair, .lostValue], perMille: 80, &random)
+        let forRepairs = draw(from: [.coveredRepair, .lostValue, .badSector], perMille: 120, &random)
         random = Randomness.of("trial of features", seed: seed)
         let forFeatures = draw(from: kindsForFeatures, perMille: 120, &random)
-        return forHandovers + forRepairs + forDisks + forOperators + forLocks + forTransfers + forRivals + forFeatures
+        random = Randomness.of("trial of clients", seed: seed)
+        let forClients = draw(from: kindsForClients, perMille: 140, &random)
+        random = Randomness.of("trial of members", seed: seed)
+        let forMembers = draw(from: kindsForMembers, perMille: 200, &random)
+        return [
+            forClients, forMembers, forHandovers, forRepairs, forDisks, forOperators, forLocks, forTransfers, forRivals,
+            forFeatures,
+        ].flatMap(\.self)
     }
 
     /// One more in some of the worlds that have an access file.

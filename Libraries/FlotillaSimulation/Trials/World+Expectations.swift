@@ -16,10 +16,11 @@ extension World {
     /// - Parameters:
     ///   - code: why it must be refused; `nil` if it must be answered.
     ///   - send: sends it to a server on a node, and returns its number.
-    func expect(
+    /// - Returns: the number of the last try.
+    @discardableResult func expect(
         _ code: FlotillaError.Code?, for what: String, in cluster: ClusterID, _ petitioner: Petitioner,
         _ send: (ServerUID, Int) -> UInt64
-    ) {
+    ) -> UInt64? {
         var number: UInt64?
         let isOver = advance(for: Self.healLimit) { [self] in
             if let number {
@@ -29,11 +30,14 @@ extension World {
             number = leader(of: cluster).map { send($0.server.uid, $0.host) }
             return false
         }
-        guard isOver else { return fail(.liveness, "\(what) is neither answered nor refused: \(state(of: cluster))") }
         let refusal = number.flatMap(petitioner.refusal)
-        guard refusal?.code != code else { return }
-        let expected = code.map { "refused as \($0)" } ?? "answered"
-        fail(.client, "\(what) should be \(expected), and is \(refusal.map { "refused: \($0)" } ?? "answered")")
+        if !isOver {
+            fail(.liveness, "\(what) is neither answered nor refused: \(state(of: cluster))")
+        } else if refusal?.code != code {
+            let expected = code.map { "refused as \($0)" } ?? "answered"
+            fail(.client, "\(what) should be \(expected), and is \(refusal.map { "refused: \($0)" } ?? "answered")")
+        }
+        return number
     }
 }
 

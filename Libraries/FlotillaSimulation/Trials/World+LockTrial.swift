@@ -27,7 +27,8 @@ extension World {
         return reached("give each process a lock: \(state(of: request.cluster))", areServed)
     }
 
-    private func unsettle(
+    /// Kills the leader, cuts it off, has it hand over, or has the members take snapshots.
+    func unsettle(
         _ cluster: ClusterID, _ members: [Int], _ petitioner: Petitioner, _ random: inout Randomness
     ) {
         let host = leader(of: cluster)?.host ?? members[0]

@@ -28,6 +28,10 @@ extension World {
         guard reached("lead alone: \(state(of: request.cluster))", isAlone),
             takesCommands(request.cluster, from: petitioner)
         else { return false }
+        let areOut = advance(for: Self.healLimit) { self.servers(of: request.cluster).count == 1 }
+        guard reached("stop the members that were left behind: \(state(of: request.cluster))", areOut) else {
+            return false
+        }
         for host in lost {
             let role = random.pick([MemberRole.voter, .promotable(target: .zero)])
             let change = MemberChange.add(on: computers[host].name, role)

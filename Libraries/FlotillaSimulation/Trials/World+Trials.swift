@@ -55,11 +55,19 @@ extension World {
         case .coveredRepair: tryCoveredRepair(nodes, petitioner, &random)
         case .keptData: tryKeptData(nodes, petitioner, &random)
         case .lostValue: tryLostValue(nodes, petitioner, &random)
+        case .badSector: tryBadSector(nodes, petitioner, &random)
         case .approvals: tryApprovals(nodes, petitioner, &random)
         case .memberEffects: tryMemberEffects(nodes, petitioner, &random)
         case .lostRights: tryLostRights(nodes, petitioner, &random)
         case .ownReads: tryOwnReads(nodes, petitioner, &random)
         case .mistakes: tryMistakes(nodes, petitioner, &random)
+        case .consumers: tryConsumers(nodes, petitioner, &random)
+        case .vainCommands: tryVainCommands(nodes, petitioner, &random)
+        case .newerCode: tryNewerCode(nodes, petitioner, &random)
+        case .administrators: tryAdministrators(nodes, petitioner, &random)
+        case .secondMember: trySecondMember(nodes, petitioner, &random)
+        case .lateMember: tryLateMember(nodes, petitioner, &random)
+        case .emptyNode: tryEmptyNode(nodes, petitioner, &random)
         }
     }
 

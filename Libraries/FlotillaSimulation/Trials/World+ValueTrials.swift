@@ -4,22 +4,13 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// An entry of which no member has a good copy.
+/// Damaged values that snapshots refer to.
 extension World {
     /// A value that a snapshot refers to is damaged on all three members. Nobody may answer a query for it. The cluster must keep
     /// its members and all other values, take commands, and be whole again once the value is overwritten.
     func tryLostValue(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
-        let request = startRequest(&random, machine: "kv", on: members)
-        let cluster = request.cluster
-        guard start(request, by: petitioner, at: members[0]), write(2 * Petitioner.keys, to: cluster, from: petitioner),
-            areWhole(cluster, petitioner)
-        else { return false }
-        takeSnapshots(of: cluster, petitioner)
-        guard let neighbour = fillLogs(of: members, petitioner), end(neighbour, petitioner), isGone(neighbour) else {
-            return false
-        }
-        _ = advance(for: 3_000_000_000) { self.lastValue(of: cluster) != nil }
+        guard let cluster = startStoreInSegments(on: members, petitioner, &random) else { return false }
         guard let lost = lastValue(of: cluster) else { return true }
         let uids = Set(servers(of: cluster).map(\.server.uid))
         report.count("values that were damaged on all members")
@@ -47,6 +38,34 @@ extension World {
         else { return false }
         for host in members { computers[host].isDamaged = false }
         return true
+    }
+
+    /// One member's disk can't read the sector of a value any more. That member must fetch the value from the others.
+    func tryBadSector(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        guard let cluster = startStoreInSegments(on: Array(nodes.prefix(3)), petitioner, &random) else { return false }
+        guard let (host, path, offset) = lastValue(of: cluster).map({ random.pick($0.places) }) else { return true }
+        computers[host].isDamaged = true
+        computers[host].disk.spoilSector(of: path, at: offset)
+        guard areWhole(cluster, petitioner), end(cluster, petitioner), isGone(cluster) else { return false }
+        computers[host].isDamaged = false
+        return true
+    }
+
+    /// Starts a store, and has its members take snapshots and write their values into segments.
+    private func startStoreInSegments(
+        on members: [Int], _ petitioner: Petitioner, _ random: inout Randomness
+    ) -> ClusterID? {
+        let request = startRequest(&random, machine: "kv", on: members)
+        let cluster = request.cluster
+        guard start(request, by: petitioner, at: members[0]), write(2 * Petitioner.keys, to: cluster, from: petitioner),
+            areWhole(cluster, petitioner)
+        else { return nil }
+        takeSnapshots(of: cluster, petitioner)
+        guard let neighbour = fillLogs(of: members, petitioner), end(neighbour, petitioner), isGone(neighbour) else {
+            return nil
+        }
+        _ = advance(for: 3_000_000_000) { self.lastValue(of: cluster) != nil }
+        return cluster
     }
 
     /// A value, and the last of its bytes on each member's disk.

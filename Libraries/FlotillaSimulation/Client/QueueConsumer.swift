@@ -1,0 +1,132 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaWire
+import NIOCore
+
+/// A process that takes messages from a queue, and settles them or gives them back.
+///
+/// It tells all members every 100 ms that it lives, so its session must never expire.
+final class QueueConsumer {
+    /// A command of the session. It is sent again until it is answered.
+    private struct OpenCommand {
+        var command: Queue.Command
+        var copies: [UInt64] = []
+    }
+
+    private unowned let world: World
+    private let cluster: ClusterID
+    private let truth: QueueTruth
+    private let petitioner: Petitioner
+    private var random: Randomness
+    private var session: UInt64?
+    private var serial: UInt64 = 0
+    private var opening: UInt64?
+    private var keepAlives: [UInt64] = []
+    private var open: OpenCommand?
+    /// When it last asked for a session or sent a command.
+    private var sentAt: UInt64 = 0
+    private var held: [UInt64] = []
+    private var isOver = false
+
+    private static let patience: UInt64 = 1_000_000_000
+
+    init(_ cluster: ClusterID, _ truth: QueueTruth, seed: UInt64, world: World) {
+        self.cluster = cluster
+        self.truth = truth
+        self.world = world
+        petitioner = Petitioner(world: world)
+        random = Randomness(seed: seed)
+    }
+
+    /// Begins to work.
+    func start() {
+        world.scheduler.after(random.time(20_000_000...100_000_000)) { [self] in
+            guard !isOver, world.isRunning else { return }
+            do throws(Violation) { try act() } catch { world.fail(error) }
+            start()
+        }
+    }
+
+    /// Stops at once, with all that it holds.
+    ///
+    /// - Returns: its session, which has not ended yet.
+    func giveUp() -> UInt64? {
+        isOver = true
+        petitioner.close()
+        return session
+    }
+
+    private func act() throws(Violation) {
+        guard let session else { return openSession() }
+        try keepAlive(session)
+        try takeDeliveries(of: session)
+        try takeReply()
+        guard let (host, server) = world.leader(of: cluster) else { return }
+        let isLate = sentAt + Self.patience <= world.scheduler.now
+        if open == nil, let command = nextCommand(isIdle: isLate) {
+            serial += 1
+            open = OpenCommand(command: command)
+        }
+        guard let command = open?.command, isLate || open?.copies.allSatisfy(petitioner.isOver) == true else { return }
+        sentAt = world.scheduler.now
+        let place = CommandPrefix.Session(id: session, serial: serial, lowestOpenSerial: serial)
+        let number = petitioner.submit(command, to: server.uid, on: host, CommandPrefix(session: place))
+        open?.copies.append(number)
+    }
+
+    private func nextCommand(isIdle: Bool) -> Queue.Command? {
+        guard serial > 0 else { return .subscribe(prefetch: UInt32(random.number(2...4))) }
+        // Deliveries are lost with a connection.
+        guard !held.isEmpty else { return isIdle ? .resume : nil }
+        let id = held.removeFirst()
+        return random.chance(perMille: 100) ? .giveBack([id]) : .settle([id])
+    }
+
+    // MARK: The session
+
+    private func openSession() {
+        if case .sessionOpened(let opened)? = opening.flatMap(petitioner.response) {
+            session = opened.id
+        } else if sentAt + Self.patience <= world.scheduler.now, let (host, server) = world.leader(of: cluster) {
+            sentAt = world.scheduler.now
+            opening = petitioner.ask(.openSession(server.uid, home: nil, timeoutMilliseconds: 1_000), of: host)
+        }
+    }
+
+    private func keepAlive(_ session: UInt64) throws(Violation) {
+        for number in keepAlives {
+            guard case .error(let error)? = petitioner.response(number), error.code == .sessionExpired else { continue }
+            throw Violation(.client, "session \(session) has expired though its client spoke all the time")
+        }
+        keepAlives.removeAll { petitioner.response($0) != nil || petitioner.isOver($0) }
+        keepAlives += world.servers(of: cluster).map { petitioner.ask(.keepSessions($1.uid, [session]), of: $0) }
+    }
+
+    // MARK: What comes back
+
+    private func takeDeliveries(of session: UInt64) throws(Violation) {
+        for message in petitioner.takeMessages() {
+            for delivery in try read(Queue.Deliveries.self, from: message).list {
+                try truth.got(delivery, by: session)
+                if !held.contains(delivery.id) { held.append(delivery.id) }
+            }
+        }
+    }
+
+    private func takeReply() throws(Violation) {
+        guard let open, let reply = open.copies.compactMap(petitioner.answer).first else { return }
+        self.open = nil
+        guard case .settle(let ids) = open.command, try read(Queue.Reply.self, from: reply) == .done(count: 1) else {
+            return
+        }
+        for id in ids { try truth.settle(id) }
+    }
+
+    private func read<Value: WireCodable>(_ type: Value.Type, from bytes: ByteBuffer) throws(Violation) -> Value {
+        do throws(WireError) { return try Value(wholePiece: bytes) } catch {
+            throw Violation(.client, "a consumer can't read what it is sent: \(error)")
+        }
+    }
+}

@@ -1,0 +1,93 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaStorage
+import FlotillaWire
+
+/// Clusters that must come to more members than they have.
+extension World {
+    /// The only member of a cluster has a damaged entry, which is first read for a second member. The cluster must go on, and
+    /// get that member.
+    func trySecondMember(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let (first, second) = (nodes[0], nodes[1])
+        let request = startRequest(&random, on: [first])
+        let cluster = request.cluster
+        guard start(request, by: petitioner, at: first),
+            fill(plan.options.logFilesBehind + 2, of: cluster, from: petitioner),
+            let server = leader(of: cluster)?.server
+        else { return false }
+        computers[first].isDamaged = true
+        let directory = SegmentFormat.directory(of: server.uid, in: "/data/servers")
+        if computers[first].disk.damageSegment(in: directory, using: &random) {
+            report.count("only voters with damage")
+        }
+        guard renew(cluster, on: second), takesCommands(cluster, from: petitioner), end(cluster, petitioner),
+            isGone(cluster)
+        else { return false }
+        computers[first].isDamaged = false
+        return true
+    }
+
+    /// A cluster starts while one node is down, and another member is deleted. When the late member comes, it hears of that
+    /// first. The cluster must come to three members all the same. It must also replace a member that is deleted while the
+    /// leader can't reach its node.
+    func tryLateMember(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let (whole, deleted, late) = (nodes[0], nodes[1], nodes[2])
+        let request = startRequest(&random, on: [whole, deleted, late])
+        let cluster = request.cluster
+        checker.departures.permit(cluster)
+        computers[late].kill("killed")
+        guard start(request, by: petitioner, at: whole), takesCommands(cluster, from: petitioner),
+            done(.delete, on: deleted, petitioner)
+        else { return false }
+        wait(random.time(1_000_000_000...3_000_000_000))
+        turnOn(late, &random)
+        _ = advance(for: Self.healLimit, every: 0) { self.servers(of: cluster).contains { $0.host == late } }
+        cut(late, from: [whole])
+        wait(random.time(0...4_000_000_000))
+        join(late, with: [whole])
+        guard hasThreeVoters(cluster), lead(cluster, whole) else { return false }
+        cut(whole, from: [deleted])
+        let isDeleted = done(.delete, on: deleted, petitioner)
+        wait(random.time(0...2_000_000_000))
+        network.reset(whole, deleted)
+        join(whole, with: [deleted])
+        return isDeleted && hasThreeVoters(cluster) && end(cluster, petitioner) && isGone(cluster)
+    }
+
+    /// A node comes back with an empty disk. Its leader must replace the member there: by itself if it is set to do so and no
+    /// other node is empty, or else when an operator says that the disk is gone.
+    func tryEmptyNode(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        guard let host = nodes.first(where: { canSpare([$0]) }) else { return true }
+        let others = Array(nodes.filter { $0 != host }.prefix(2))
+        let request = startRequest(&random, on: others + [host])
+        let cluster = request.cluster
+        guard start(request, by: petitioner, at: others[0]), takesCommands(cluster, from: petitioner),
+            hasThreeVoters(cluster)
+        else { return false }
+        let isAutomatic = plan.options.rebuildMilliseconds != nil && !computers.contains(where: \.wasWiped)
+        replaceDisk(of: host, &random)
+        guard reached("connect all nodes", advance(for: Self.healLimit) { self.areConnected(nodes) }) else {
+            return false
+        }
+        if plan.options.rebuildMilliseconds == nil,
+            advance(for: 3_000_000_000, until: { self.hosts(of: cluster).count > 2 })
+        {
+            fail(.recovery, "the member on an empty node is replaced though no operator has asked for it")
+        }
+        for other in others where !isAutomatic {
+            _ = answer(to: .rebuildNode(computers[host].name), of: other, by: petitioner)
+        }
+        guard hasThreeVoters(cluster), clusters(on: host).allSatisfy({ renew($0, on: host) }) else { return false }
+        return end(cluster, petitioner) && isGone(cluster)
+    }
+
+    /// Waits until three members of a cluster run, and each knows that all three vote.
+    private func hasThreeVoters(_ cluster: ClusterID) -> Bool {
+        let isWhole = advance(for: Self.healLimit) { [self] in
+            let members = servers(of: cluster).map(\.server)
+            return members.count == 3
+                && members.allSatisfy { one in members.allSatisfy { one.core.committedConfiguration.isVoter($0.uid) } }
+        }
+        return reached("have three voters: \(state(of: cluster))", isWhole)
+    }
+}

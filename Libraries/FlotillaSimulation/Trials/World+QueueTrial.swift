@@ -1,0 +1,85 @@
+import FlotillaKernel
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaWire
+import NIOCore
+
+/// Consumers that share a queue.
+extension World {
+    /// Some consumers take messages while leaders change and all nodes stand still, and one of them gives up. No session may
+    /// expire, and each message must be delivered, and settled only once.
+    func tryConsumers(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let members = Array(nodes.prefix(3))
+        let request = startRequest(&random, machine: "queue", on: members)
+        let cluster = request.cluster
+        guard start(request, by: petitioner, at: members[0]) else { return false }
+        let truth = QueueTruth()
+        var consumers = (0..<random.number(2...4)).map { _ in
+            QueueConsumer(cluster, truth, seed: random.bits(), world: self)
+        }
+        defer { for consumer in consumers { _ = consumer.giveUp() } }
+        // Messages that wait are delivered together, and are then longer than a command may be.
+        guard enqueue(4, to: cluster, truth, petitioner, &random) else { return false }
+        for consumer in consumers { consumer.start() }
+        for _ in 0..<random.number(2...4) {
+            guard enqueue(random.number(1...6), to: cluster, truth, petitioner, &random) else { return false }
+            wait(random.time(0...500_000_000))
+            if random.chance(perMille: 500) {
+                standStill(members, &random)
+            } else {
+                unsettle(cluster, members, petitioner, &random)
+            }
+        }
+        guard serve(members), enqueue(4, to: cluster, truth, petitioner, &random) else { return false }
+        if let session = consumers.removeLast().giveUp() {
+            guard end(session, of: cluster, petitioner) else { return false }
+        }
+        let isEmpty = advance(for: Self.healLimit) { [self] in
+            truth.undelivered.isEmpty && leader(of: cluster).map { messages(in: $0.server) == 0 } ?? false
+        }
+        guard reached("deliver messages \(truth.undelivered), and settle all: \(state(of: cluster))", isEmpty) else {
+            return false
+        }
+        return end(cluster, petitioner) && isGone(cluster)
+    }
+
+    /// Stops the members for longer than a lease, or has all computers sleep for so long.
+    private func standStill(_ members: [Int], _ random: inout Randomness) {
+        let time = random.time(leaseNanoseconds...2 * leaseNanoseconds)
+        guard time <= 6_000_000_000, random.chance(perMille: 500) else {
+            for computer in computers { computer.sleep(for: time) }
+            return
+        }
+        for host in members { computers[host].pause() }
+        wait(time)
+        for host in members { computers[host].resume() }
+    }
+
+    private var leaseNanoseconds: UInt64 { UInt64(plan.options.sessions?.leaseMilliseconds ?? 60_000) * 1_000_000 }
+
+    /// Adds messages one after the other. Each has a key, so that it can be sent again.
+    private func enqueue(
+        _ count: Int, to cluster: ClusterID, _ truth: QueueTruth, _ petitioner: Petitioner, _ random: inout Randomness
+    ) -> Bool {
+        for _ in 0..<count {
+            let key = ByteBuffer(integer: random.bits())
+            var body = key
+            body.writeRepeatingByte(0x2e, count: Petitioner.longBytes)
+            let number = expect(nil, for: "a message", in: cluster, petitioner) {
+                petitioner.submit(Queue.Command.enqueue(body, key: key), to: $0, on: $1)
+            }
+            // A reply that can't be read counts as none.
+            guard let reply = number.flatMap(petitioner.answer),
+                case .enqueued(let id, _)? = try? Queue.Reply(wholePiece: reply)
+            else { return reached("enqueue a message: \(state(of: cluster))", false) }
+            do throws(Violation) { try truth.enqueued(id, body) } catch { fail(error) }
+        }
+        return true
+    }
+
+    /// How many messages a member's queue has, dead letters too.
+    private func messages(in server: HostedServer) -> UInt64 {
+        let names = ["queue_messages_ready", "queue_messages_held", "queue_dead_letters"]
+        return server.machine.overview.filter { names.contains($0.name) }.reduce(0) { $0 + $1.value }
+    }
+}
