@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
+import NIOCore
 import Testing
 
 @testable import FlotillaKernel
@@ -31,14 +32,30 @@ import Testing
         await files.run(milliseconds: 15_000)
         #expect(await files.get("a", on: 1).contains("write its value again"))
         #expect(await files.get("b", on: 1) == "second value")
-        // One job reads for the queries of a turn, and it fails as a whole.
-        let server = try #require(fleet.server("c", on: 1))
-        let clients = ["a", "b"].map { (key: $0, client: fleet.client(of: fleet[1])) }
-        for (key, client) in clients { files.sendQuery(for: key, from: client, to: server, .local) }
-        #expect(await files.answer(to: clients[0].client).contains("write its value again"))
-        #expect(await files.answer(to: clients[1].client).contains("fetched from the other members"))
+        // One job reads for the queries of a frame, and it fails as a whole.
+        let client = fleet.client(of: fleet[1])
+        get(["a", "b"], from: try #require(fleet.server("c", on: 1)), by: client)
+        #expect(await files.run { client.rejections.count == 2 })
+        #expect(client.rejections[0]?.message.contains("write its value again") == true)
+        #expect(client.rejections[1]?.message.contains("fetched from the other members") == true)
         #expect(await files.put("a", "new"))
         await files.run(milliseconds: 500)
         #expect(await files.get("a", on: 1) == "new")
+    }
+
+    /// Asks for keys in one frame. The correlation of each is its place.
+    private func get(_ keys: [String], from server: HostedServer, by client: TestClient) {
+        client.send { buffer in
+            buffer.writeFrame(.queries) { buffer in
+                let start = buffer.writerIndex
+                QueryBatch.begin(target: server.uid, consistency: .local, into: &buffer)
+                for (place, key) in keys.enumerated() {
+                    QueryBatch.append(correlation: UInt64(place), into: &buffer) {
+                        KeyValue.Query.get(KeyValue.Key(key)).encode(into: &$0)
+                    }
+                }
+                QueryBatch.setCount(keys.count, from: start, in: &buffer)
+            }
+        }
     }
 }

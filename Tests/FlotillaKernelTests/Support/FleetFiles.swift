@@ -249,13 +249,6 @@ extension FleetFiles {
     ) -> TestClient? {
         guard let server = fleet.server(cluster, on: number) else { return nil }
         let client = fleet.client(of: fleet[number])
-        sendQuery(for: key, from: client, to: server, consistency)
-        fleet.settle()
-        return client
-    }
-
-    /// Sends the query for a key. The node reads it in its next turn.
-    func sendQuery(for key: String, from client: TestClient, to server: HostedServer, _ consistency: QueryConsistency) {
         var query = ByteBuffer()
         KeyValue.Query.get(KeyValue.Key(key)).encode(into: &query)
         client.send { buffer in
@@ -266,6 +259,8 @@ extension FleetFiles {
                 QueryBatch.setCount(1, from: start, in: &buffer)
             }
         }
+        fleet.settle()
+        return client
     }
 
     /// The answer to a client that has asked for a key.
