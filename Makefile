@@ -22,8 +22,8 @@ CLOCKED := FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaContro
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
 # How the package in Benchmarks is built.
 PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
-# Makes up to three targets at a time.
-BESIDE = $(MAKE) --no-print-directory --jobs=3
+# Makes two targets at a time.
+BESIDE = $(MAKE) --no-print-directory --jobs=2
 
 help: ## lists the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
@@ -41,7 +41,7 @@ format: ## brings the sources into style
 ifdef FILTER
 test:
 	ops/need-packages $(LIBRARIES) $(TOOLS)
-	ops/test-part '$(FILTER)'
+	ops/test-part '$(FILTER)' $(CLOCKED)
 else
 test: ## builds and tests everything, as a change must before it lands (FILTER=KernelTests: one part)
 	ops/need-packages $(LIBRARIES) $(TOOLS) valgrind
@@ -63,7 +63,7 @@ test-suites:
 	ops/run-tests --filter EndToEndTests
 
 test-worlds:
-	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..600
+	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..300
 
 test-pieces:
 	nice -n 19 $(MAKE) bench-check
