@@ -99,7 +99,7 @@ extension Kernel {
         _ sessions: [UInt64], _ correlation: UInt64, in server: HostedServer, for link: LinkID
     ) {
         let cluster = server.creation.clusterName
-        respondOnceConfirmed(server, to: link, correlation: correlation) { machine in
+        respondOnceConfirmed(server, to: link, correlation: correlation, needsMachine: true) { machine in
             sessions.first { !machine.sessions.contains($0) }.map { .error(Self.expired($0, in: cluster)) } ?? .done
         }
     }

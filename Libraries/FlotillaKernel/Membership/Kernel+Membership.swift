@@ -212,7 +212,9 @@ extension Kernel {
                 return respond(.error(error), to: ticket)
             }
             // Clients take these for success, and may delete the member then. But a newer leader may have changed the members.
-            respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation) { _ in .error(error) }
+            respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation, needsMachine: false) { _ in
+                .error(error)
+            }
         }
     }
 

@@ -62,12 +62,15 @@ extension Kernel {
     }
 
     /// Responds to a request once a majority has confirmed a leader. For answers that a deposed leader could get wrong.
+    ///
+    /// - Parameter needsMachine: whether the machine must have applied all that was committed before.
     func respondOnceConfirmed(
-        _ leader: HostedServer, to link: LinkID, correlation: UInt64,
+        _ leader: HostedServer, to link: LinkID, correlation: UInt64, needsMachine: Bool,
         _ answer: @escaping (HostedMachine) -> ClientResponse
     ) {
         var ticket = WaitingReads.Ticket(link: link, body: ByteBuffer(), deadline: now + configuration.readPatience)
         ticket.isForLeader = true
+        ticket.needsMachine = needsMachine
         ticket.look = { [unowned self] result in
             guard let link = links[link] else { return }
             switch result {
@@ -95,6 +98,7 @@ extension Kernel {
     /// Why a consistent query can't wait here; `nil` if it can. A client asks again while the server has no state, and by
     /// then another member may lead. Whoever asks within the process or asks an aux state does not, so these wait.
     private func refusalToWait(_ ticket: WaitingReads.Ticket, for server: HostedServer) -> FlotillaError? {
+        guard ticket.needsMachine else { return nil }
         guard ticket.look == nil, ticket.aux == nil else { return server.failure.map { halted(server, $0) } }
         return refusalOfAnswers(by: server)
     }
@@ -102,6 +106,7 @@ extension Kernel {
     func readIsReady(_ token: UInt64, at index: LogIndex, for server: HostedServer) {
         guard var ticket = server.reads.take(token) else { return }
         if let refusal = refusalToWait(ticket, for: server) { return refuse(ticket, of: server, refusal) }
+        guard ticket.needsMachine else { return answer(ticket, from: server) }
         ticket.isConfirmed = true
         server.reads.wait(ticket, until: max(index, ticket.after?.index ?? .zero))
         markDirty(server)

@@ -21,6 +21,8 @@ struct WaitingReads {
         var aux: UInt64?
         /// A query from the process of the node itself, which reads the machine. It has no link and no body.
         var look: StateLook?
+        /// Whether the answer depends on the machine. If not, it is given as soon as the leader is confirmed.
+        var needsMachine = true
     }
 
     /// How many bytes of queries may wait. They count for no other limit, and their sender decides how long they are and

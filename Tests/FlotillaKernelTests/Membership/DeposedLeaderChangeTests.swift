@@ -1,4 +1,6 @@
 import FlotillaConsensus
+import FlotillaMachine
+import FlotillaStorage
 import FlotillaWire
 import Testing
 
@@ -25,5 +27,19 @@ import Testing
         for other in 1...3 where other != leader { fleet.cut(fleet[leader], fleet[other]) }
         try #require(server.core.role == .leader)
         #expect(errorOfChange() == .notLeader)
+    }
+
+    /// Otherwise a removal could not be repeated in a halted cluster.
+    @Test func `a leader needs no machine to say that a member is unknown`() throws {
+        let fleet = try KernelFleet(2)
+        try fleet.start("c", on: [1])
+        let server = try #require(fleet.server("c", on: 1))
+        let client = fleet.client(of: fleet[1])
+        server.failure = MachineFailure(index: server.applied.next, needs: 1, of: 0...0)
+        let change = MemberChange.remove(ServerID(cluster: server.creation.clusterName, node: fleet[2].name))
+        let response = client.response(
+            client.ask(.changeMembers(server.uid, change, waits: true, timeoutMilliseconds: 10_000)))
+        let code: FlotillaError.Code? = if case .error(let error)? = response { error.code } else { nil }
+        #expect(code == .unknownMember)
     }
 }
