@@ -58,6 +58,23 @@ extension World {
             && (waitsForMajority || kernel.bytesInMemory <= plan.options.memoryTableBytes)
     }
 
+    /// Waits until all nodes hold no more than they may. A slow disk needs minutes for a backlog if a segment has three entries.
+    /// So the time begins anew for as long as the nodes that hold too much move entries into segments.
+    func allLetGo() -> Bool {
+        func flushed(on computer: Computer) -> UInt64 {
+            (computer.serving?.kernel?.hostedServers ?? []).reduce(0) { $0 + $1.storage.flushed.rawValue }
+        }
+        var before = computers.map(flushed)
+        while !advance(for: Self.healLimit, until: { self.computers.allSatisfy { self.letsGo($0) } }) {
+            let now = computers.map(flushed)
+            guard computers.allSatisfy({ letsGo($0) || now[$0.number] > before[$0.number] }), isRunning else {
+                return false
+            }
+            before = now
+        }
+        return true
+    }
+
     /// What the nodes hold that they should have let go of, in words.
     var whatIsHeld: String {
         computers.filter { !letsGo($0) }.map { computer in

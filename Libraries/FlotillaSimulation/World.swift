@@ -206,9 +206,7 @@ package final class World {
         _ = advance(for: 1_000_000_000) { false }
         // A slow disk that writes a segment for every few entries may never catch up with what clients go on writing.
         wantsWork = false
-        guard advance(for: Self.healLimit, until: { self.computers.allSatisfy { self.letsGo($0) } }) else {
-            return late("let go of what nobody needs: \(whatIsHeld)")
-        }
+        guard allLetGo() else { return late("let go of what nobody needs: \(whatIsHeld)") }
         for trial in plan.options.trials {
             guard hold(trial) else { return late("stand the trial, \(failedStep)") }
         }
