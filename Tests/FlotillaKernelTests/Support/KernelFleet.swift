@@ -24,7 +24,11 @@ final class KernelFleet {
         var unsynced: [WALRecord] = []
         var log: [WALRecord] = []
         var status = WALStatus()
-        var wires: [LinkID: Wire] = [:]
+        var wires: [LinkID: Wire] = [:] {
+            didSet { orderedWires = wires.sorted { $0.key.rawValue < $1.key.rawValue }.map(\.value) }
+        }
+        /// The wires in the order of their links. Sorting them in each turn would take most of the time of a test.
+        fileprivate var orderedWires: [Wire] = []
         /// Background jobs of its kernel that have not been run.
         var jobs: [StorageJob] = []
         /// How many jobs have looked for old data of deleted servers. They are not in `jobs`.
@@ -273,9 +277,7 @@ final class KernelFleet {
 
     private func deliver(from node: Node) -> Bool {
         var delivered = false
-        for (_, wire) in node.wires.sorted(by: { $0.key.rawValue < $1.key.rawValue }) {
-            if deliver(wire, from: node) { delivered = true }
-        }
+        for wire in node.orderedWires where deliver(wire, from: node) { delivered = true }
         return delivered
     }
 
