@@ -249,6 +249,11 @@ extension WorldOptions {
         if trials.contains(where: { [.lateFlush, .coveredRepair, .secondMember].contains($0.kind) }) {
             (snapshotBytes, snapshotInterval, memoryTableBytes) = (1 << 30, 4_096, 1 << 30)
         }
+        // The values must stay in the log, and take a good part of a file.
+        if trials.contains(where: { $0.kind == .carriedValues }) {
+            (walFileBytes, flushBytes, carryBytes, memoryTableBytes) = (64 << 10, 16 << 10, 8 << 10, 1 << 30)
+            (snapshotBytes, logFilesBehind) = (max(snapshotBytes, 64 << 10), min(logFilesBehind, 1))
+        }
         // One segment must have room for the entries on both sides of a snapshot.
         if trials.contains(where: { $0.kind == .coveredRepair }) {
             segmentLimits.maxEntries = max(40, segmentLimits.maxEntries)

@@ -13,6 +13,7 @@ package struct Trial: Equatable, Sendable {
         case laggard = "a member is brought up while its node is in trouble"
         case damage = "members lose files one after the other"
         case crashes = "a node is cut off in its writes again and again"
+        case carriedValues = "values that a snapshot needs are written into the log again and again"
         case lateVotes = "everybody campaigns while votes are late"
         case lateRead = "a leader reads for seconds what is overwritten meanwhile"
         case fullDisk = "the disk of a leader is full, and then all disks"
@@ -114,8 +115,11 @@ package struct Trial: Equatable, Sendable {
         let forClients = draw(from: kindsForClients, perMille: 140, &random)
         random = Randomness.of("trial of members", seed: seed)
         let forMembers = draw(from: kindsForMembers, perMille: 200, &random)
+        random = Randomness.of("trial of carried values", seed: seed)
+        let forCarrying = draw(from: [.carriedValues], perMille: 40, &random)
         return [
-            forClients, forMembers, forHandovers, forRepairs, forDisks, forOperators, forLocks, forTransfers, forRivals,
+            forCarrying, forClients, forMembers, forHandovers, forRepairs, forDisks, forOperators, forLocks,
+            forTransfers, forRivals,
             forFeatures,
         ].flatMap(\.self)
     }

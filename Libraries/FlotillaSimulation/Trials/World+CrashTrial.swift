@@ -38,6 +38,56 @@ extension World {
         return true
     }
 
+    /// The values of a small store are only in the log, and a snapshot refers to them. A busy neighbour has them written
+    /// again, at times across the end of a log file. They must be there after each crash.
+    func tryCarriedValues(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let computer = computers[nodes[0]]
+        guard let neighbour = fillLogs(of: [computer.number], petitioner) else { return false }
+        let perFile = plan.options.walFileBytes / Petitioner.longBytes
+        // A new store each time: after a start its entries are one batch, which the log does not split.
+        for round in 0..<10 {
+            guard let store = startSmallStore(round, on: computer.number, petitioner, &random),
+                write(random.number(2 * perFile...3 * perFile), atOnceTo: neighbour, on: computer, petitioner)
+            else { return false }
+            computer.kill("killed")
+            computer.startSoon(after: 0)
+            guard knowsAll(store, petitioner), end(store.cluster, petitioner) else { return false }
+        }
+        return end(neighbour, petitioner) && isGone(neighbour)
+    }
+
+    /// Starts a store that has each value in a batch of its own, and a snapshot behind them.
+    private func startSmallStore(
+        _ number: Int, on host: Int, _ petitioner: Petitioner, _ random: inout Randomness
+    ) -> Sent? {
+        var request = startRequest(&random, machine: "kv", on: [host])
+        // A valid name with a number behind it is one too.
+        request.name = try! ClusterName("\(request.name)-\(number)")
+        var store = Sent(to: request)
+        guard start(request, by: petitioner, at: host) else { return nil }
+        for _ in 0..<Petitioner.keys {
+            write(&store, 1, isLong: false, petitioner)
+            _ = advance(for: Self.healLimit, every: 1_000_000) { store.commands.allSatisfy(petitioner.isOver) }
+        }
+        takeSnapshots(of: store.cluster, petitioner)
+        return store
+    }
+
+    /// Sends long commands in one go, and waits until the node has released the log files that it can.
+    private func write(
+        _ count: Int, atOnceTo cluster: ClusterID, on computer: Computer, _ petitioner: Petitioner
+    ) -> Bool {
+        var sent: [UInt64] = []
+        let isDone = advance(for: Self.healLimit) { [self] in
+            if sent.isEmpty, let (host, server) = leader(of: cluster) {
+                sent = (0..<count).map { _ in petitioner.write(to: server, on: host) }
+            }
+            return !sent.isEmpty && sent.allSatisfy(petitioner.isOver) && letsGo(computer)
+        }
+        wait(200_000_000)
+        return reached("take a burst: \(whatIsHeld): \(state(of: cluster))", isDone)
+    }
+
     /// What a cluster was given.
     private struct Sent {
         let cluster: ClusterID

@@ -35,6 +35,7 @@ extension World {
         case .laggard: tryLaggard(nodes, petitioner, &random)
         case .damage: tryDamage(nodes, petitioner, &random)
         case .crashes: tryCrashes(nodes, petitioner, &random)
+        case .carriedValues: tryCarriedValues(nodes, petitioner, &random)
         case .lateVotes: tryLateVotes(nodes, petitioner, &random)
         case .lateRead: tryLateRead(nodes, petitioner, &random)
         case .fullDisk: tryFullDisk(nodes, petitioner, &random)
