@@ -71,6 +71,7 @@ extension Kernel {
         var ticket = WaitingReads.Ticket(link: link, body: ByteBuffer(), deadline: now + configuration.readPatience)
         ticket.isForLeader = true
         ticket.needsMachine = needsMachine
+        // Only this kernel calls the closure, so it is alive then.
         ticket.look = { [unowned self] result in
             guard let link = links[link] else { return }
             switch result {
@@ -78,6 +79,7 @@ extension Kernel {
             case .failure(let error): respond(.error(error), to: link, correlation: correlation)
             }
         }
+        // It counts as no query in the metrics.
         serve(ticket, .consistent, 0, by: leader)
     }
 

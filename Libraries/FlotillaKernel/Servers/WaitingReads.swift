@@ -19,7 +19,7 @@ struct WaitingReads {
         var after: AppliedEntry?
         /// The correlation of a question to a member's auxiliary state; `body` holds the question then.
         var aux: UInt64?
-        /// A query from the process of the node itself, which reads the machine. It has no link and no body.
+        /// Reads the machine, for a query from the node's own process or for `respondOnceConfirmed`. There is no body then.
         var look: StateLook?
         /// Whether the answer depends on the machine. If not, it is given as soon as the leader is confirmed.
         var needsMachine = true
