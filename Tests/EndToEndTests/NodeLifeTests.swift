@@ -165,7 +165,7 @@ import Testing
     func `bytes that are not the protocol close the connection and nothing else`() async throws {
         try await LocalCluster.with(1) { cluster in
             let port = cluster["n1"].port
-            let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+            let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
             defer { close(descriptor) }
             var address = sockaddr_in()
             address.sin_family = sa_family_t(AF_INET)

@@ -54,7 +54,7 @@ final class SmallDisk: Sendable {
 
     /// Takes all the room that is left, and what has become free since it was taken last.
     func fill() throws {
-        let descriptor = open(path("ballast"), O_WRONLY | O_CREAT | O_APPEND, 0o600)
+        let descriptor = open(path("ballast"), O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0o600)
         guard descriptor >= 0 else { throw EndToEndError("no ballast: \(errno)") }
         defer { close(descriptor) }
         let block = [UInt8](repeating: 0, count: 65_536)

@@ -100,7 +100,7 @@ struct ExportTests {
         let directory = try TemporaryDirectory()
         let path = "\(directory.path)/pipe"
         #expect(mkfifo(path, 0o600) == 0)
-        let reader = Mutex<Int32?>(open(path, O_RDONLY | O_NONBLOCK))
+        let reader = Mutex<Int32?>(open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC))
         try await withNode { cluster in
             let leads = cluster.leadsKeyValue()
             return { received in

@@ -32,7 +32,7 @@ struct StreamedImportTests {
         try await withNode { endpoint, _ in
             async let ended = flotilla("import", path, "--endpoints", endpoint)
             // For reading too, so that it waits for nobody.
-            let pipe = FileHandle(fileDescriptor: open(path, O_RDWR), closeOnDealloc: true)
+            let pipe = FileHandle(fileDescriptor: open(path, O_RDWR | O_CLOEXEC), closeOnDealloc: true)
             try pipe.write(contentsOf: Data("a\t1\n".utf8))
             while await flotilla("get", "a", "--endpoints", endpoint).exitCode != 0 { await Task.yield() }
             try pipe.close()

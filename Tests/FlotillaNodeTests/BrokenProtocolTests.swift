@@ -10,7 +10,7 @@ import Testing
 @Suite(.timeLimit(.minutes(1))) struct BrokenProtocolTests {
     /// Sends bytes to a port of this host, and returns everything that comes until the connection is closed.
     private func exchange(_ bytes: ByteBuffer, with port: UInt16) throws -> ByteBuffer {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         try #require(descriptor >= 0)
         defer { close(descriptor) }
         var address = sockaddr_in()

@@ -21,7 +21,7 @@ public enum FreePorts {
         for _ in 0..<1_000 where ports.count < count {
             let port = UInt16.random(in: 10_000..<32_000)
             guard given.withLock({ $0.insert(port).inserted }) else { continue }
-            let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+            let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
             guard descriptor >= 0 else { throw Failure(description: "no socket: \(errno)") }
             held.append(descriptor)
             if isFree(port, descriptor) { ports.append(port) }
@@ -31,6 +31,12 @@ public enum FreePorts {
     }
 
     private static func isFree(_ port: UInt16, _ descriptor: Int32) -> Bool {
+        // A process that another test starts now has a copy of this socket until it executes its program. With this
+        // option, the copy does not keep a server from listening on the port.
+        var on: Int32 = 1
+        guard setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &on, socklen_t(MemoryLayout<Int32>.size)) == 0 else {
+            return false
+        }
         var address = sockaddr_in()
         address.sin_family = sa_family_t(AF_INET)
         address.sin_port = port.bigEndian
