@@ -12,6 +12,8 @@ extension Kernel {
     /// Whether some of them are kept for a server whose files the disk refused to read at the start. The next start may
     /// find the server whole.
     package var keepsLogOfUnread: Bool { !unreadServers.isEmpty }
+    /// Whether the log has reached `wal-max-total-bytes`, and takes no more until a file is released.
+    package var isLogAtLimit: Bool { walStatus.limitReached }
     /// Those servers, as they were created.
     package var unreadServers: [ServerCreation] { lost.values.filter(\.mayComeBack).compactMap(\.creation) }
 

@@ -25,7 +25,12 @@ extension World {
             write(Petitioner.keys, to: request.cluster, from: petitioner)
         else { return false }
         join(one, with: [two, three])
-        let isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
+        var isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
+        if !isLevel, computers[one].serving?.kernel?.isLogAtLimit == true {
+            // A full log waits for the segments of all its servers, which can take minutes on this disk.
+            disk.troubles = FileTroubles()
+            isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
+        }
         guard reached("be level: \(state(of: request.cluster))", isLevel) else { return false }
         if server.storage.isWritingSegments { report.count("entries overwritten while they were flushed") }
         disk.troubles = FileTroubles()
