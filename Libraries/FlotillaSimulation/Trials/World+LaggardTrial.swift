@@ -34,7 +34,9 @@ extension World {
         if lacksMachine { computer.change(to: .without("kv")) }
         defer { computer.change(to: .newest) }
         let wasOnlyCut = computer.process != nil
-        if wasOnlyCut { guard fillLogs(of: [late], petitioner) != nil else { return false } }
+        if wasOnlyCut {
+            guard fillLogs(of: [late], petitioner) != nil || isFullOfUncommitted(computer) else { return false }
+        }
         join(late, with: [home, other])
         let isReplaced = startUnread(computer, of: request.cluster, &random)
         guard isFilled else { return false }
@@ -57,6 +59,13 @@ extension World {
         }
         for number in [home, other, late] { computers[number].disk.troubles = FileTroubles() }
         return areWhole(request.cluster, petitioner)
+    }
+
+    /// Whether servers with uncommitted entries leave no memory for a long command. They keep these until a leader reaches them.
+    private func isFullOfUncommitted(_ computer: Computer) -> Bool {
+        let servers = computer.serving?.kernel?.hostedServers ?? []
+        let held = servers.filter { $0.core.commitIndex < $0.core.lastIndex }.reduce(0) { $0 + $1.table.byteCount }
+        return held + Petitioner.longBytes > plan.options.memoryTableBytes
     }
 
     /// Reads all keys at a member while it installs the snapshot of another one. It may be busy, but must not report a fault.
