@@ -22,6 +22,14 @@ extension Checker {
         return lines(segments, on: host, from: LogIndex(1), to: end, base: server.snapshot.index)
     }
 
+    /// What an unreadable entry of a server's segments was, as other logs show it. A leader can commit it before it finds the damage.
+    func damagedLine(of server: HostedServer, at index: LogIndex, _ truth: ClusterTruth) -> LogLine? {
+        guard index > server.core.logTerms.baseIndex, server.storage.segments.lookUp(index) != nil,
+            let term = server.core.logTerms.term(at: index)
+        else { return nil }
+        return truth.entry(at: index, of: term)
+    }
+
     private func lines(
         _ segments: SegmentSet, on host: Int, from first: LogIndex, to end: LogIndex, base: LogIndex
     ) -> [LogLine] {

@@ -174,13 +174,16 @@ package final class Checker {
             throw Violation(.committedIsFinal, "commit \(commit) behind the end of \(server.core)")
         }
         for index in seen.compared..<Int(commit.rawValue) {
-            guard seen.log[index] != .covered else {
-                guard index < truth.committed.count else {
-                    throw Violation(.committedIsFinal, "a snapshot covers \(index + 1), which nobody committed")
+            let position = LogIndex(UInt64(index) + 1)
+            var line = seen.log[index]
+            if line == .covered {
+                guard index >= truth.committed.count else { continue }
+                guard let damaged = damagedLine(of: server, at: position, truth) else {
+                    throw Violation(.committedIsFinal, "a snapshot covers \(position), which nobody committed")
                 }
-                continue
+                line = damaged
             }
-            try truth.commits(seen.log[index], at: LogIndex(UInt64(index) + 1), by: host, in: server.core.term)
+            try truth.commits(line, at: position, by: host, in: server.core.term)
         }
         seen.compared = Int(commit.rawValue)
         world.trace.add(

@@ -61,6 +61,11 @@ final class ClusterTruth {
         entries[Place(index: index.rawValue, term: term.rawValue)] != nil
     }
 
+    /// The entry of a term that some log has had at an index.
+    func entry(at index: LogIndex, of term: Term) -> LogLine? {
+        entries[Place(index: index.rawValue, term: term.rawValue)].map { LogLine(term: term, checksum: $0.checksum) }
+    }
+
     /// What is committed at an index.
     func line(at index: LogIndex) -> Line? {
         index > .zero && index <= lastCommitted ? committed[Int(index.rawValue) - 1] : nil
