@@ -55,12 +55,15 @@ extension WriteAheadLog {
         precondition(count == removing.count, "files are gone that were not to be removed")
         for sequence in removing { position.lengths[sequence] = nil }
         removing = []
-        status.diskFull = batchWithoutSpace != nil
+        // Others may take the space that has become free. Only the next attempt to prepare a file shows that there is room.
+        status.diskFull = batchWithoutSpace != nil || status.diskFull && needsPreparedFile
         countFiles()
         guard failure == nil else { return }
         recycle()
         handlers.durable([], status)
         requestPreparation()
+        // A log at its size limit makes no such attempt.
+        if !preparing { setStatus(\.diskFull, batchWithoutSpace != nil) }
         pump()
     }
 
