@@ -1,6 +1,7 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import Synchronization
 import Testing
 
 /// Nodes that are down or silent must not keep a cluster from being deleted.
@@ -27,6 +28,26 @@ import Testing
         await client.shutdown()
         await first.stop()
         await again.stop()
+    }
+
+    @Test func `an unknown cluster is named so though a later question gets no answer in time`() async throws {
+        let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
+        let questions = Mutex(0)
+        first.follow { received in
+            guard case .request(.locate(let name, _, _)) = received else { return [] }
+            let isFirst = questions.withLock { count in
+                count += 1
+                return count == 1
+            }
+            return isFirst ? [.respond(.error(FlotillaError(.unknownCluster, "no \(name) here")))] : []
+        }
+        await second.stop()
+        let client = try await FlotillaClient.connect(to: [first.address, second.address])
+        let name = try ClusterName("nothing")
+        #expect(await code { try await client.deleteCluster(name, timeout: .seconds(4)) } == .unknownCluster)
+        #expect(questions.withLock { $0 } > 1)
+        await client.shutdown()
+        await first.stop()
     }
 
     @Test func `a cluster is deleted in time though another node says nothing`() async throws {

@@ -30,14 +30,20 @@ extension FlotillaClient {
     private func refuseIfUnknown(_ name: ClusterName, _ deadline: NIODeadline) async throws {
         let isLed = try await onLoop { core, complete in complete(.success(core.cluster(name).leader != nil)) }
         let limit = NIODeadline.now() + .nanoseconds((deadline - .now()).nanoseconds / 2)
+        var unknown: FlotillaError?
         while !isLed {
             do {
                 _ = try await cluster(name, of: Counter.self).location(timeout: timeLeft(until: limit) / 2)
                 return
             } catch let error as FlotillaError {
-                guard error.code == .unknownCluster else { return }
-                guard try await silentNodes().contains(where: { $0.isEndpoint }), limit > .now() + .milliseconds(10)
-                else { throw error }
+                let isEndpointSilent = try await silentNodes().contains { $0.isEndpoint }
+                if error.code == .unknownCluster {
+                    guard isEndpointSilent else { throw error }
+                    unknown = error
+                }
+                // The last attempts have only milliseconds. If one gets no answer, the earlier answers still hold.
+                guard let unknown, isEndpointSilent, error.code != .forbidden else { return }
+                guard limit > .now() + .milliseconds(10) else { throw unknown }
             }
             try await pause(before: limit)
         }
