@@ -31,10 +31,13 @@ import Testing
         let files = FileManager.default.enumerator(at: directory, includingPropertiesForKeys: nil)
         while let file = files?.nextObject() as? URL {
             guard file.lastPathComponent.hasSuffix(suffix) else { continue }
-            var bytes = try Data(contentsOf: file)
+            let bytes = try Data(contentsOf: file)
             guard let place = bytes.range(of: Data(text.utf8))?.lowerBound else { continue }
-            bytes[place] ^= 0x40
-            try bytes.write(to: file)
+            // In place, since a node may read the file meanwhile.
+            let handle = try FileHandle(forWritingTo: file)
+            try handle.seek(toOffset: UInt64(place))
+            try handle.write(contentsOf: [bytes[place] ^ 0x40])
+            try handle.close()
             return file.lastPathComponent
         }
         return nil
@@ -60,8 +63,7 @@ import Testing
                 let members = try await first.members().configuration.members
                 return members.allSatisfy(\.isVoter) && members != old ? true : nil
             }
-            let printed = cluster["n\(victim)"].printed
-            #expect(printed.contains("0000000000000001.wal") && printed.contains("at offset "), "\(printed)")
+            for text in ["0000000000000001.wal", "at offset "] { try await cluster["n\(victim)"].prints(text) }
             // With only the new member and one other there is still a majority that knows everything.
             let third = (1...3).first { $0 != victim && "n\($0)" != leader } ?? 3
             try await cluster["n\(third)"].killed()
@@ -106,20 +108,16 @@ import Testing
             _ = try await eventually("a damaged segment") {
                 try damage("value 20 ", in: cluster.dataDirectory(number), suffix: ".seg")
             }
-            let answer = try await eventually("the entry from another member") {
+            // The node answers from memory until it has synced the segment.
+            _ = try await eventually("the entry from another member") { () -> Bool? in
+                let hasFoundDamage = cluster[leader].printed.contains("is damaged: its entries are fetched")
                 do {
-                    return try await store.query(.get(KeyValue.Key("k20")))
+                    try await expectAll(20..<21, in: store)
                 } catch let error as FlotillaError where error.code == .busy {
                     return nil
                 }
+                return hasFoundDamage ? true : nil
             }
-            guard case .item(let item) = answer else {
-                Issue.record("k20 is gone")
-                return
-            }
-            #expect(String(buffer: item.value).hasPrefix("value 20 "))
-            let printed = cluster[leader].printed
-            #expect(printed.contains("is damaged: its entries are fetched"), "\(printed)")
             _ = try await eventually("the end of the repair") {
                 let servers = try await client.overview(of: NodeName(leader)).servers
                 let repaired = servers.first?.values.first { $0.name == "entries_repaired_total" }?.value ?? 0

@@ -139,6 +139,9 @@ struct EncryptedFleetTests {
                     let shown = try await flotilla("overview", endpoints: cluster.endpointList)
                     #expect(shown.status == 0, "\(shown.error)")
                 }
+                // A node writes all its log lines before it ends.
+                cluster["n1"].signal(SIGTERM)
+                try await cluster["n1"].ended()
                 let lines = cluster["n1"].printed.split(separator: "\n").filter {
                     $0.contains("127.0.0.1 connects without")
                 }

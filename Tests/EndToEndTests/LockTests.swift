@@ -42,7 +42,7 @@ import Testing
         try await withWorkers { _, client, work, workers in
             let sleeper = try #require(workers["w1"])
             let last = try await work.line(by: "w1")
-            sleeper.signal(SIGSTOP)
+            try await work.betweenLines { try await sleeper.stopped() }
             let next = try await work.line(by: "w2")
             #expect(next.token > last.token)
             sleeper.signal(SIGCONT)
@@ -108,13 +108,23 @@ import Testing
 
         var lines: [Line] {
             get throws {
-                try String(contentsOf: file, encoding: .utf8).split(separator: "\n").map { line in
+                // What follows the last line feed is still being written.
+                try String(contentsOf: file, encoding: .utf8).components(separatedBy: "\n").dropLast().map { line in
                     let words = line.split(separator: " ")
                     guard words.count == 4, words[0] == "token", words[2] == "worker", let token = UInt64(words[1])
                     else { throw EndToEndError("a worker wrote: \(line)") }
                     return Line(token: token, worker: String(words[3]))
                 }
             }
+        }
+
+        /// Runs `body` while no worker holds the lock of the file. A worker that stops with it would block the others.
+        func betweenLines(_ body: () async throws -> Void) async throws {
+            let descriptor = open(file.path(), O_RDONLY | O_CLOEXEC)
+            guard descriptor >= 0 else { throw EndToEndError("can't open the file of the workers: \(errno)") }
+            defer { close(descriptor) }
+            _ = try await eventually("the lock of the file") { flock(descriptor, LOCK_EX | LOCK_NB) == 0 ? true : nil }
+            try await body()
         }
 
         /// The last line, once it is one of that worker.

@@ -150,7 +150,8 @@ import Testing
                 "n1", port: 0, dataDirectory: directory.appending(path: "data"), directory: directory, peers: [],
                 flags: ["--config", file.path(), "--log-level", "info", "--log-format", "json"])
             try await loud.ready()
-            #expect(loud.printed.contains("\"level\":\"info\""), "the flag goes before it")
+            // The flag overrides the file.
+            try await loud.prints("\"level\":\"info\"")
             try await loud.killed()
             try "wal-max-sise-bytes: 1\n".write(to: file, atomically: true, encoding: .utf8)
             let wrong = try NodeProcess(

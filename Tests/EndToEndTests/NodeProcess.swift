@@ -86,6 +86,11 @@ final class NodeProcess: Sendable {
 
     var isRunning: Bool { process.withLock { $0.isRunning } }
 
+    /// Waits until it has printed some text. A thread of its own writes the log, so a line can come after what it tells of.
+    func prints(_ text: String) async throws {
+        _ = try await eventually("\(text) from node \(name)") { printed.contains(text) ? true : nil }
+    }
+
     /// Waits for the line that says that it serves.
     func ready() async throws {
         _ = try await eventually("node \(name) ready") { () -> Bool? in

@@ -1,6 +1,15 @@
 import Foundation
+import Synchronization
 
 extension Process {
+    private static let starting = Mutex(())
+
+    /// Starts the program while no other is started.
+    ///
+    /// Foundation learns of a program's end from a socket. A program that starts in the same moment can inherit that socket,
+    /// and the first one would seem to run until the second has ended.
+    func runInTurn() throws { try Self.starting.withLock { _ in try run() } }
+
     /// Starts the program without input. It prints into new files; its errors go to `output` unless they have their own.
     ///
     /// The files are closed here, since Foundation would keep them open for ever. With more than 1,350 open files the next
@@ -15,6 +24,6 @@ extension Process {
         standardInput = FileHandle.nullDevice
         standardOutput = handles.first
         standardError = handles.last
-        try run()
+        try runInTurn()
     }
 }

@@ -32,6 +32,17 @@ final class ProgramProcess: Sendable {
     /// Sends it a signal.
     func signal(_ signal: Int32) { kill(process.withLock { $0.processIdentifier }, signal) }
 
+    /// Sends it SIGSTOP, and waits until all its threads have stopped.
+    func stopped() async throws {
+        signal(SIGSTOP)
+        let threads = "/proc/\(process.withLock { $0.processIdentifier })/task"
+        _ = try await eventually("the stop of \(program)") {
+            try FileManager.default.contentsOfDirectory(atPath: threads).allSatisfy { thread in
+                try String(contentsOfFile: "\(threads)/\(thread)/status", encoding: .utf8).contains("State:\tT")
+            } ? true : nil
+        }
+    }
+
     /// Waits for its end and returns its status.
     @discardableResult
     func ended() async throws -> Int32 {

@@ -83,7 +83,7 @@ private final class SystemTool: Sendable {
         process.standardInput = FileHandle.nullDevice
         process.standardOutput = FileHandle.nullDevice
         process.standardError = FileHandle.nullDevice
-        try process.run()
+        try process.runInTurn()
         processIdentifier = process.processIdentifier
         self.process = Mutex(process)
     }

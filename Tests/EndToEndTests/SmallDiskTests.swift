@@ -29,6 +29,8 @@ struct SmallDiskTests {
         try await run(smallDisks: [64]) { scene in
             try await scene.fill()
             try await scene.cluster["n1"].killed()
+            // The node may have deleted a file in its last moment.
+            for disk in scene.cluster.smallDisks { try disk.fill() }
             try scene.cluster.begin("n1")
             #expect(try await scene.cluster["n1"].ended() == 1)
             #expect(scene.cluster["n1"].printed.contains("No space left on device"))
