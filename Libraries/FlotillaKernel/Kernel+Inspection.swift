@@ -7,13 +7,13 @@ extension Kernel {
     /// The servers of this node, running or stopped. Nothing of them may be changed.
     package var hostedServers: [HostedServer] { servers.compactMap { $0 } }
 
+    /// Whether the log has reached `wal-max-total-bytes`, and takes no more until a file is released.
+    package var isLogAtLimit: Bool { walStatus.limitReached }
     /// How many full files of the write-ahead log are kept, because some server still needs them.
     package var fullLogFiles: Int { closedFiles.count }
     /// Whether some of them are kept for a server whose files the disk refused to read at the start. The next start may
     /// find the server whole.
     package var keepsLogOfUnread: Bool { !unreadServers.isEmpty }
-    /// Whether the log has reached `wal-max-total-bytes`, and takes no more until a file is released.
-    package var isLogAtLimit: Bool { walStatus.limitReached }
     /// Those servers, as they were created.
     package var unreadServers: [ServerCreation] { lost.values.filter(\.mayComeBack).compactMap(\.creation) }
 

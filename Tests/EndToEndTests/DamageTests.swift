@@ -108,7 +108,7 @@ import Testing
             _ = try await eventually("a damaged segment") {
                 try damage("value 20 ", in: cluster.dataDirectory(number), suffix: ".seg")
             }
-            // The node answers from memory until it has synced the segment.
+            // The node may still answer from memory while it syncs the segment.
             _ = try await eventually("the entry from another member") { () -> Bool? in
                 let hasFoundDamage = cluster[leader].printed.contains("is damaged: its entries are fetched")
                 do {

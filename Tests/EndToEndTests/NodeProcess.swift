@@ -86,7 +86,7 @@ final class NodeProcess: Sendable {
 
     var isRunning: Bool { process.withLock { $0.isRunning } }
 
-    /// Waits until it has printed some text. A thread of its own writes the log, so a line can come after what it tells of.
+    /// Waits until the node has printed some text. A background thread writes its log lines, so they can come late.
     func prints(_ text: String) async throws {
         _ = try await eventually("\(text) from node \(name)") { printed.contains(text) ? true : nil }
     }

@@ -61,11 +61,14 @@ extension World {
         return areWhole(request.cluster, petitioner)
     }
 
-    /// Whether servers with uncommitted entries leave no memory for a long command. They keep these until a leader reaches them.
+    /// Whether uncommitted entries leave no memory for a long command. A server keeps them until a leader reaches it.
     private func isFullOfUncommitted(_ computer: Computer) -> Bool {
         let servers = computer.serving?.kernel?.hostedServers ?? []
-        let held = servers.filter { $0.core.commitIndex < $0.core.lastIndex }.reduce(0) { $0 + $1.table.byteCount }
-        return held + Petitioner.longBytes > plan.options.memoryTableBytes
+        let uncommitted = servers.filter { $0.core.commitIndex < $0.core.lastIndex }.flatMap { server in
+            server.table.slices(
+                from: max(server.core.commitIndex.next, server.table.firstIndex), through: server.core.lastIndex)
+        }
+        return uncommitted.reduce(0) { $0 + $1.readableBytes } + Petitioner.longBytes > plan.options.memoryTableBytes
     }
 
     /// Reads all keys at a member while it installs the snapshot of another one. It may be busy, but must not report a fault.

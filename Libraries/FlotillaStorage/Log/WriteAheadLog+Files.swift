@@ -55,7 +55,7 @@ extension WriteAheadLog {
         precondition(count == removing.count, "files are gone that were not to be removed")
         for sequence in removing { position.lengths[sequence] = nil }
         removing = []
-        // Others may take the space that has become free. Only the next attempt to prepare a file shows that there is room.
+        // Other processes may take the freed space. Only the next attempt to prepare a file shows that there is room.
         status.diskFull = batchWithoutSpace != nil || status.diskFull && needsPreparedFile
         countFiles()
         guard failure == nil else { return }
