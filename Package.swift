@@ -225,7 +225,7 @@ let testTargets: [Target] = [
     tests(
         "FlotillaStoreTests",
         [
-            "FlotillaStore", "FlotillaClient", "FlotillaNode", "FlotillaSecurity", "FlotillaMachine",
+            "FlotillaStore", "Flotilla", "FlotillaClient", "FlotillaNode", "FlotillaSecurity", "FlotillaMachine",
             "FlotillaMachines", "FlotillaWire", nioCore, logging,
         ]),
     tests(

@@ -50,6 +50,7 @@ extension FlotillaClient {
     ) async throws {
         let wanted = try nodes.map { try NodeName($0) }
         let deadline = ContinuousClock.now + (timeout ?? configuration.timeout)
+        try await waitForOwnStore(timeout: timeout)
         while true {
             let left = max(.milliseconds(1), deadline - .now)
             let members: [NodeName]

@@ -20,7 +20,7 @@ import ServiceLifecycle
 /// - **Metrics**: if the program has set up swift-metrics, it gets the values of the node every 10 seconds, under the names that
 ///   `flotilla-exporter` uses.
 public final class StoreService: Service {
-    /// A client of the store. It works while the service runs.
+    /// A client of the store, and of all other clusters of its nodes. It works while the service runs.
     public let client: FlotillaClient
     /// The name of the store, and of its cluster.
     public let id: ClusterName
@@ -69,8 +69,7 @@ public final class StoreService: Service {
         client.home = configuration.name
         client.certsDirectory = configuration.certsDirectoryInUse
         client.takesPlainNodes = configuration.takesPlainNodes
-        // As long as the node has no store, another of that name may be anybody's.
-        client.findsNodes = false
+        client.ownStore = self.id
         self.client = try FlotillaClient(endpoints: [configuration.listen], configuration: client)
         founder = StoreFounder(
             id: self.id, machine: machine, settings: settings, client: self.client, door: configuration.listen,

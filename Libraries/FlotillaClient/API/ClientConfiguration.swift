@@ -32,9 +32,9 @@ public struct ClientConfiguration: Sendable {
     /// member on that node send messages to the client (`isLocal` of `Effects.send`), and `Replier.local` waits for
     /// that member.
     public var home: NodeName?
-    /// Whether the client asks connected nodes for other nodes. `Store` turns this off: a node may be about to join
-    /// another store, whose cluster has the same name.
-    package var findsNodes = true
+    /// The store of the node at the endpoint. The client looks for it only there and at its members: the node may be about
+    /// to join another store, whose cluster has the same name.
+    package var ownStore: ClusterName?
     /// How long a leader may leave everything unanswered before the client asks the other nodes who leads. 1 second by
     /// default.
     public var suspicionTimeout: Duration = .seconds(1)

@@ -15,10 +15,10 @@ extension ClusterClient {
         let deadline = client.deadline(timeout)
         var answers: [LocationAnswer] = []
         repeat {
-            let first = try await client.connectedNodes(deadline)
+            let first = try await candidates(among: client.connectedNodes(deadline))
             answers = await askAll(first, waiting: waiting, deadline)
             if let best = Self.best(of: answers), best.leader != nil { return best }
-            let others = try await client.reachableNodes(deadline).filter { node in
+            let others = try await (isOwnStore ? [] : client.reachableNodes(deadline)).filter { node in
                 !first.contains { $0.node.id == node.node.id }
             }
             answers += await askAll(others, waiting: waiting, deadline)
@@ -33,6 +33,19 @@ extension ClusterClient {
         } while deadline > .now()
         throw FlotillaError(
             .noLeader, "no leader of \(name) was known before the deadline: \(try await reasons(of: answers))")
+    }
+
+    private var isOwnStore: Bool { name == client.configuration.ownStore }
+
+    /// The nodes that may be asked. For the client's own store these are only its node and the members.
+    private func candidates(
+        among nodes: [(address: NodeAddress, node: Hello.Node)]
+    ) async throws(FlotillaError) -> [(address: NodeAddress, node: Hello.Node)] {
+        guard isOwnStore else { return nodes }
+        let near: [NodeAddress] = try await client.onLoop { [name] core, complete in
+            complete(.success(core.candidates(for: core.cluster(name))))
+        }
+        return nodes.filter { near.contains($0.address) }
     }
 
     /// The answer with the latest term. Answers that name a leader take precedence.

@@ -12,8 +12,8 @@ import NIOCore
 
 /// A cluster that starts with a single node and grows as other nodes join it. No list of members has to be written.
 ///
-/// A `Store` value gives access to the store through one of its nodes. Its client does not look for nodes beyond that
-/// one and the members, since a store that the node is about to join has the same name.
+/// A `Store` value gives access to the store through one of its nodes. Its client looks for the store only there and at the
+/// members, since a store that the node is about to join has the same name. It finds other clusters on all nodes.
 public struct Store: Sendable {
     /// The client that it uses, also for commands and queries to the store's cluster.
     public let client: FlotillaClient
@@ -46,7 +46,7 @@ public struct Store: Sendable {
     ) async throws(FlotillaError) -> Store {
         let name = if let id { id } else { try defaultID() }
         var configuration = configuration
-        configuration.findsNodes = false
+        configuration.ownStore = name
         let client = try await FlotillaClient.connect(to: [address], configuration: configuration)
         do throws(FlotillaError) {
             let connected = try await client.connectedNodes(client.deadline(nil))

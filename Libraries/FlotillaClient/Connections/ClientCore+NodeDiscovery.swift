@@ -51,7 +51,6 @@ extension ClientCore {
 
     /// Asks the connected nodes for other nodes, and connects to these.
     func discoverNodes() {
-        guard configuration.findsNodes else { return }
         for link in links where link.key.lane == 0 { askForNodes(link) }
         for node in nodesBeyondEndpoints { connect(link(node.address, lane: 0)) }
     }

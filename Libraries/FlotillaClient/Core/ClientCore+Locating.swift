@@ -50,8 +50,10 @@ extension ClientCore {
             ask(cluster, at: address)
         }
         // A candidate that does not answer for long must not keep the client from asking the other nodes.
-        if configuration.findsNodes, !cluster.addressesWithoutMember.isEmpty { askAllNodes(cluster) }
+        if !isOwnStore(cluster), !cluster.addressesWithoutMember.isEmpty { askAllNodes(cluster) }
     }
+
+    private func isOwnStore(_ cluster: ClusterRoute) -> Bool { cluster.name == configuration.ownStore }
 
     /// The addresses at which a member of the cluster may be: the endpoints and the known members, and if these don't
     /// have one, all nodes that any of them knows.
@@ -110,8 +112,8 @@ extension ClientCore {
         case .success(.located(let located)):
             // A node that is joining another store already counts as a member there, and the cluster there has the same
             // name. The store's client must not switch to that one.
-            let isOther = cluster.located.map { $0.cluster != located.cluster } ?? false
-            guard configuration.findsNodes || !isOther || endpoints.contains(address) else { return }
+            let isSame = cluster.located?.cluster == located.cluster
+            guard !isOwnStore(cluster) || isSame || endpoints.contains(address) else { return }
             cluster.addressesRefusing = []
             if let known = cluster.located, known.cluster != located.cluster { dropSession(of: cluster) }
             let termBefore = cluster.term
@@ -159,7 +161,7 @@ extension ClientCore {
     func failIfUnknownEverywhere(_ cluster: ClusterRoute) {
         let open = candidates(for: cluster).filter { !cluster.addressesWithoutMember.contains($0) }
         guard !cluster.addressesWithoutMember.isEmpty, open.allSatisfy(isOutOfReach) else { return }
-        if configuration.findsNodes, !cluster.asksAllNodes { return askAllNodes(cluster) }
+        if !isOwnStore(cluster), !cluster.asksAllNodes { return askAllNodes(cluster) }
         let isAwaited = open.contains { endpoints.contains($0) || cluster.memberAddresses.contains($0) }
         guard !isListingNodes, !isAwaited else { return }
         fail(cluster, FlotillaError(.unknownCluster, noMemberMessage(cluster)))
@@ -246,7 +248,5 @@ extension ClientCore {
         cluster.local = nil
         cluster.term = .zero
         cluster.addressesWithoutMember = []
-        let left = FlotillaError(.unreachable, "\(name) was left")
-        for link in links where !endpoints.contains(link.key.address) { link.connection?.close(left) }
     }
 }
