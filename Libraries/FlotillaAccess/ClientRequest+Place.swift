@@ -26,6 +26,7 @@ extension ClientRequest {
             .rebuildNode:
             .node
         case .archive(let request): request.place
+        case .fleet(let request): request.place
         }
     }
 }
@@ -38,6 +39,15 @@ extension ArchiveRequest {
             .restoreEntries(let server, _, _):
             .server(server)
         case .restoreServer(let request): .cluster(request.name)
+        }
+    }
+}
+
+extension FleetRequest {
+    fileprivate var place: RequestPlace {
+        switch self {
+        case .findCluster(let name, _), .inspectCluster(let name, _), .controlServer(let name, _, _, _): .cluster(name)
+        case .listServers, .readRoster, .markNode, .drainNode, .approveFormatLevel: .node
         }
     }
 }

@@ -21,27 +21,29 @@ extension FrameType {
 
         case .ping, .pong, .leaderships, .serverStopped, .goodbye, .serversLost, .leftBehind, .startServer,
             .startServerReply, .deleteServer, .clustersDeleted, .machines, .forwardedCommand, .addresses,
-            .deletionsHeard, .emptyNodes:
+            .deletionsHeard, .emptyNodes, .roster, .whoHas, .nameHolders:
             .nodes
         case .appendEntries, .appendReply, .commitNotice, .voteRequest, .voteReply, .readRound, .readRoundReply,
             .readIndexRequest, .readIndexReply, .timeoutNow, .removed, .unknownServer, .installSnapshot,
             .snapshotRequest, .snapshotPart, .entriesRequest, .entriesReply, .memberDigest,
-            .replacement:
+            .replacement, .progressQuery, .progressReport:
             .nodes
 
-        case .locate, .members, .listClusters, .overview, .listVersions: .clients(.observe)
+        case .locate, .members, .listClusters, .overview, .listVersions, .findCluster, .listServers, .inspectCluster,
+            .readRoster:
+            .clients(.observe)
         case .queries, .awaitApplied: .clients(.read)
         case .commands, .openSession, .keepSessions, .endSessions, .auxCommand: .clients(.write)
         // They show what was deleted since.
         case .takeSnapshot, .readEntry, .readSnapshot, .readLog, .watchSnapshots: .clients(.archive)
         case .startCluster, .transferLeadership, .triggerElection, .changeMembers, .deleteCluster, .controlServer,
             .startSingleServer, .restoreServer, .restorePart, .restoreEntries, .meetNode, .forgetNode,
-            .approveVersions, .rebuildNode:
+            .approveVersions, .rebuildNode, .markNode, .drainNode, .controlServerByUID, .approveFormatLevel:
             .clients(.admin)
 
         case .results, .rejections, .answers, .located, .clusterStarted, .clusters, .memberList, .nodeOverview, .done,
             .memberChanged, .sessionOpened, .sessionEvents, .auxReply, .entryRead, .snapshotsAnnounced, .snapshotRead,
-            .logRead, .restored, .nodes, .identities, .versions:
+            .logRead, .restored, .nodes, .identities, .versions, .clusterSearch, .serverPage, .rosterRead:
             .answer
         }
     }

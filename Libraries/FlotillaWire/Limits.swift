@@ -53,6 +53,8 @@ public enum Limits {
     public static let clustersPerPage = 1_024
     /// How many nodes one page of a list names.
     public static let nodesPerPage = 1_024
+    /// How many nodes the roster of a fleet may have. Each data directory counts, also a replaced or forgotten one.
+    public static let rosterNodes = 4_096
     /// How many of its latest snapshots a node remembers, for archivers that ask what is new.
     public static let announcedSnapshots = 4_096
     /// The longest file of certificates, of a key, or of rights.

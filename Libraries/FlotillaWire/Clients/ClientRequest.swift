@@ -67,8 +67,9 @@ public enum ClientRequest: Equatable, Sendable {
     /// Has the node approve versions of state machines, and tell the other nodes. Answered by `done` once that is
     /// durable.
     case approveVersions([Approval])
-    /// Tells the node that another node has lost its disk for good and runs on an empty data directory. Its members are
-    /// then replaced without delay. Answered by `done`, or with `invalidArgument` if this node misses no member there.
+    /// Tells the node that a node has lost its disk for good and runs on an empty data directory. Its old identity is marked
+    /// replaced, and its members are replaced without delay. Answered by `done` once the mark is durable, or with
+    /// `invalidArgument` if this node knows no such old identity.
     case rebuildNode(NodeName)
     /// Waits until a server has applied an entry. Answered by `done`, with `timeout` if it takes too long, or with
     /// `overwritten` if the log has an entry of another term at this index.
@@ -80,6 +81,8 @@ public enum ClientRequest: Equatable, Sendable {
     case startServer(StartServer)
     /// A request of an archiver.
     case archive(ArchiveRequest)
+    /// A request about names and nodes of the whole fleet.
+    case fleet(FleetRequest)
 
     public var frameType: FrameType {
         switch self {
@@ -108,6 +111,7 @@ public enum ClientRequest: Equatable, Sendable {
         case .readEntry: .readEntry
         case .startServer: .startSingleServer
         case .archive(let request): request.frameType
+        case .fleet(let request): request.frameType
         }
     }
 
@@ -144,6 +148,7 @@ public enum ClientRequest: Equatable, Sendable {
             buffer.writeText(server?.description ?? "", limit: 2 * Limits.nameBytes + 1)
             buffer.writeLittle(limit)
         case .archive(let request): request.encodeBody(into: &buffer)
+        case .fleet(let request): request.encodeBody(into: &buffer)
         case .controlServer(let cluster, let control, let timeout):
             buffer.writeText(cluster.description)
             buffer.writeInteger(control.rawValue)
@@ -242,7 +247,9 @@ public enum ClientRequest: Equatable, Sendable {
         case .listVersions: return .listVersions
         case .approveVersions: return .approveVersions(try reader.approvals(limit: Limits.machinesPerNode))
         case .rebuildNode: return .rebuildNode(try reader.nodeName())
-        default: return try ArchiveRequest.decode(type, body: body).map { .archive($0) }
+        default:
+            if let request = try FleetRequest.decode(type, body: body) { return .fleet(request) }
+            return try ArchiveRequest.decode(type, body: body).map { .archive($0) }
         }
     }
 

@@ -18,6 +18,7 @@ public enum ClientResponse: Equatable, Sendable {
     /// An entry of a server's log; `nil` if the server does not have it, or a snapshot has replaced it.
     case entryRead(LogEntry?)
     case archive(ArchiveResponse)
+    case fleet(FleetResponse)
     case done
     case error(FlotillaError)
 
@@ -36,6 +37,7 @@ public enum ClientResponse: Equatable, Sendable {
         case .auxReply: .auxReply
         case .entryRead: .entryRead
         case .archive(let response): response.frameType
+        case .fleet(let response): response.frameType
         case .done: .done
         case .error: .error
         }
@@ -58,6 +60,7 @@ public enum ClientResponse: Equatable, Sendable {
             buffer.writeBool(entry != nil)
             entry?.encode(into: &buffer)
         case .archive(let response): response.encodeBody(into: &buffer)
+        case .fleet(let response): response.encodeBody(into: &buffer)
         case .done: break
         case .error(let value): value.encode(into: &buffer)
         }
@@ -81,7 +84,9 @@ public enum ClientResponse: Equatable, Sendable {
         case .entryRead: return .entryRead(try reader.bool() ? try LogEntry(from: &reader) : nil)
         case .done: return .done
         case .error: return .error(try FlotillaError(from: &reader))
-        default: return try ArchiveResponse.decode(type, body: body).map { .archive($0) }
+        default:
+            if let response = try FleetResponse.decode(type, body: body) { return .fleet(response) }
+            return try ArchiveResponse.decode(type, body: body).map { .archive($0) }
         }
     }
 }

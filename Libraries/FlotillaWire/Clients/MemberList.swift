@@ -42,6 +42,7 @@ public struct MemberList: Equatable, Sendable, WireCodable {
         guard !isUp.isEmpty else { return }
         buffer.writeBool(true)
         buffer.writeList(isUp) { $0.writeBool($1) }
+        configuration.encodeAdditions(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -60,5 +61,6 @@ public struct MemberList: Equatable, Sendable, WireCodable {
         guard isUp.count == configuration.members.count else {
             throw WireError(.malformed, "\(isUp.count) states of \(configuration.members.count) members")
         }
+        try configuration.readAdditions(from: &reader)
     }
 }

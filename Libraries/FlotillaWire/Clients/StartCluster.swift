@@ -3,6 +3,17 @@ import NIOCore
 extension ClientRequest {
     /// A request to start a cluster.
     public struct StartCluster: Equatable, Sendable {
+        /// What must be known about the name before the cluster elects its first leader.
+        public enum Mode: UInt8, Sendable, CaseIterable {
+            /// The fleet has chosen the nodes. No node that answers may hold the name, all configured nodes must have
+            /// been met, and fewer nodes may be silent than a majority of the new cluster.
+            case chosen = 0
+            /// The caller has named the nodes. No node that answers may hold the name; silent ones are only reported.
+            case named = 1
+            /// The cluster belongs to one node, and other nodes may have their own of the same name.
+            case `private` = 2
+        }
+
         /// The identity of the new cluster, drawn by the client. Sending the same request again changes nothing.
         public var cluster: ClusterID
         public var name: ClusterName
@@ -14,6 +25,8 @@ extension ClientRequest {
         public var nodes: [NodeName]
         /// How long it may take until a majority of the members runs and one of them leads.
         public var timeoutMilliseconds: UInt32
+        /// `nil` from a client of an earlier release. That counts as `private` for one member, and else as `named`.
+        public var mode: Mode?
 
         public init(
             cluster: ClusterID, name: ClusterName, machine: String, machineConfiguration: ByteBuffer,
@@ -37,6 +50,9 @@ extension ClientRequest.StartCluster: WireCodable {
         buffer.writeBlock(machineConfiguration)
         buffer.writeList(nodes) { $0.writeText($1.description) }
         buffer.writeLittle(timeoutMilliseconds)
+        guard let mode else { return }
+        buffer.writeBool(true)
+        buffer.writeLittle(mode.rawValue)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -47,6 +63,7 @@ extension ClientRequest.StartCluster: WireCodable {
                 try reader.nodeName()
             },
             timeoutMilliseconds: try reader.integer())
+        if reader.hasAddedFields() { mode = try reader.choice("mode of a start") as Mode }
     }
 }
 
@@ -58,6 +75,8 @@ public struct ClusterStarted: Equatable, Sendable, WireCodable {
     public var started: [ServerID]
     /// The members that could not be started. The others start them once their nodes are up.
     public var notStarted: [ServerID]
+    /// The nodes that did not say whether they have another cluster of this name.
+    public var silent: [NodeName] = []
 
     public init(cluster: ClusterID, leader: ServerID, started: [ServerID], notStarted: [ServerID]) {
         self.cluster = cluster
@@ -71,6 +90,9 @@ public struct ClusterStarted: Equatable, Sendable, WireCodable {
         buffer.writeServerID(leader)
         buffer.writeList(started) { $0.writeServerID($1) }
         buffer.writeList(notStarted) { $0.writeServerID($1) }
+        guard !silent.isEmpty else { return }
+        buffer.writeBool(true)
+        buffer.writeList(silent) { $0.writeText($1.description) }
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -79,5 +101,7 @@ public struct ClusterStarted: Equatable, Sendable, WireCodable {
             cluster: try reader.identifier(), leader: try reader.serverID(),
             started: try reader.list(limit: Limits.members, server),
             notStarted: try reader.list(limit: Limits.members, server))
+        guard reader.hasAddedFields() else { return }
+        silent = try reader.list(limit: Limits.frameBytes) { (reader) throws(WireError) in try reader.nodeName() }
     }
 }

@@ -61,6 +61,13 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case entriesReply = 48
     case memberDigest = 49
     case replacement = 50
+    case progressQuery = 51
+    case progressReport = 52
+
+    // Between nodes, about the fleet.
+    case roster = 53
+    case whoHas = 54
+    case nameHolders = 55
 
     // Between client and node: commands and queries.
     case commands = 64
@@ -118,6 +125,17 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case versions = 126
     case approveVersions = 127
     case rebuildNode = 128
+    case findCluster = 129
+    case clusterSearch = 130
+    case listServers = 131
+    case inspectCluster = 132
+    case serverPage = 133
+    case readRoster = 134
+    case rosterRead = 135
+    case markNode = 136
+    case drainNode = 137
+    case controlServerByUID = 138
+    case approveFormatLevel = 139
 }
 
 extension FrameType {

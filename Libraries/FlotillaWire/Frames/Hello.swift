@@ -76,8 +76,11 @@ public struct Hello: Equatable, Sendable {
     /// The protocol version of the sender.
     public var version: FormatVersion
     public var role: Role
-    /// A bit for each optional feature that the sender understands. None is defined yet.
+    /// A bit for each optional feature that the sender understands.
     public var features: UInt64
+
+    /// The feature of nodes that keep a roster, and answer which names they hold and how far their members are.
+    public static let fleetFeature: UInt64 = 1
 
     public init(role: Role, version: FormatVersion = .wire, features: UInt64 = 0) {
         self.version = version

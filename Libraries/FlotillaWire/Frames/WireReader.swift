@@ -126,6 +126,15 @@ public struct WireReader: Sendable {
         return true
     }
 
+    /// Reads one byte that stands for a case of an enumeration.
+    ///
+    /// - Parameter kind: what the cases are, for the error.
+    mutating func choice<Choice: RawRepresentable<UInt8>>(_ kind: String) throws(WireError) -> Choice {
+        let number: UInt8 = try integer()
+        guard let choice = Choice(rawValue: number) else { throw WireError(.malformed, "unknown \(kind): \(number)") }
+        return choice
+    }
+
     /// Reads a number that only ever rises; one above `Limits.position` is refused.
     ///
     /// - Parameter kind: what the number counts, for the error.

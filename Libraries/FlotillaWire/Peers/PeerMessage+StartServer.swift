@@ -75,6 +75,7 @@ extension PeerMessage.StartServer: WireCodable {
         guard let createdAt else { return }
         buffer.writeBool(true)
         buffer.writeLittle(createdAt)
+        initial.encodeAdditions(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -84,5 +85,6 @@ extension PeerMessage.StartServer: WireCodable {
             initial: try ClusterConfiguration(from: &reader),
             joining: try reader.bool() ? Joining(member: try Member(from: &reader), term: try reader.term()) : nil,
             createdAt: reader.hasAddedFields() ? try reader.integer() : nil)
+        try initial.readAdditions(from: &reader)
     }
 }

@@ -51,8 +51,18 @@ public enum PeerMessage: Equatable, Sendable {
     case entriesReply(EntriesReply)
     /// A checksum of what a server of the sender has computed, for the other members to compare.
     case memberDigest(MemberDigest)
-    /// A server that has halted for good asks its leader whether it may be replaced, or the leader allows it.
+    /// A damaged server asks its leader to replace it.
     case replacement(Replacement)
+    /// A leader asks a member how far it is.
+    case progressQuery(ConsensusAddress)
+    /// The answer to `progressQuery`.
+    case progressReport(ProgressReport)
+    /// Rows of the sender's roster.
+    case roster(RosterUpdate)
+    /// Asks which of some names the receiver holds.
+    case whoHas([NameQuestion])
+    /// The answer to `whoHas`, with the same correlation: one server for each name that the sender holds for another cluster.
+    case nameHolders([ServerSummary])
 
     public var frameType: FrameType {
         switch self {
@@ -79,6 +89,11 @@ public enum PeerMessage: Equatable, Sendable {
         case .entriesReply: .entriesReply
         case .memberDigest: .memberDigest
         case .replacement: .replacement
+        case .progressQuery: .progressQuery
+        case .progressReport: .progressReport
+        case .roster: .roster
+        case .whoHas: .whoHas
+        case .nameHolders: .nameHolders
         }
     }
 
@@ -127,6 +142,11 @@ public enum PeerMessage: Equatable, Sendable {
         case .entriesReply(let reply): reply.encode(into: &buffer)
         case .memberDigest(let digest): digest.encode(into: &buffer)
         case .replacement(let replacement): replacement.encode(into: &buffer)
+        case .progressQuery(let address): address.encode(into: &buffer)
+        case .progressReport(let report): report.encode(into: &buffer)
+        case .roster(let update): update.encode(into: &buffer)
+        case .whoHas(let questions): Self.encode(questions, into: &buffer)
+        case .nameHolders(let servers): buffer.writeList(servers) { $1.encode(into: &$0) }
         }
     }
 
@@ -171,6 +191,11 @@ public enum PeerMessage: Equatable, Sendable {
         case .entriesReply: return .entriesReply(try EntriesReply(from: &reader))
         case .memberDigest: return .memberDigest(try MemberDigest(from: &reader))
         case .replacement: return .replacement(try Replacement(from: &reader))
+        case .progressQuery: return .progressQuery(try ConsensusAddress(from: &reader))
+        case .progressReport: return .progressReport(try ProgressReport(from: &reader))
+        case .roster: return .roster(try RosterUpdate(from: &reader))
+        case .whoHas: return .whoHas(try nameQuestions(from: &reader))
+        case .nameHolders: return .nameHolders(try reader.serverSummaries())
         default: return nil
         }
     }

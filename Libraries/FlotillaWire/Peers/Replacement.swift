@@ -1,10 +1,10 @@
 import NIOCore
 
-/// A server whose state is wrong for good, but whose log and vote are still right, may only be replaced when the other
-/// members can do without it. It asks its leader, which answers with the same message once that is so.
+/// A server whose state is wrong for good, but whose log and vote are still right, asks its leader to replace it. It votes
+/// until that change is committed.
 public struct Replacement: Equatable, Sendable {
     public var address: ConsensusAddress
-    /// Whether this is the leader's permission; otherwise it is the request.
+    /// Whether this is the answer of a leader of release 0.2, which lets the server give up its vote. It is ignored.
     public var isGranted: Bool
 
     public init(address: ConsensusAddress, isGranted: Bool) {

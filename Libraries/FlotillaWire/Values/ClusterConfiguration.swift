@@ -35,9 +35,32 @@ public struct Member: Hashable, Sendable {
 
 /// The members of a cluster, from some index of its log on, in the order in which they were added.
 public struct ClusterConfiguration: Hashable, Sendable {
+    /// A member that is being replaced by one on another node.
+    public struct Move: Hashable, Sendable {
+        /// The member that leaves once the new one works.
+        public var old: ServerUID
+        /// The member that takes its place.
+        public var new: ServerUID
+
+        public init(old: ServerUID, new: ServerUID) {
+            self.old = old
+            self.new = new
+        }
+
+        /// Whether a server is the old or the new member.
+        public func involves(_ uid: ServerUID) -> Bool { uid == old || uid == new }
+    }
+
     public var members: [Member]
+    /// What the cluster's entries and snapshots may contain from here on.
+    public var formatLevel = FormatLevel.original
+    /// The open move. Both of its servers are members. Needs `FormatLevel.moves`.
+    public var move: Move?
 
     public init(members: [Member]) { self.members = members }
+
+    /// How many members the cluster is meant to have: the two of an open move count as one.
+    public var size: Int { members.count - (move == nil ? 0 : 1) }
 
     public var voters: [Member] { members.filter(\.isVoter) }
 
@@ -87,6 +110,8 @@ extension MemberRole: WireCodable {
     }
 }
 
+/// `encode(into:)` and `init(from:)` cover only the members, as releases 0.1 and 0.2 expect them in the middle of a message.
+/// Level and move are additions, which stand at the end of whatever holds the configuration.
 extension ClusterConfiguration: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         buffer.writeList(members) { $1.encode(into: &$0) }
@@ -100,5 +125,40 @@ extension ClusterConfiguration: WireCodable {
             Set(members.map(\.id)).count == members.count
         else { throw WireError(.malformed, "a configuration without members or with the same one twice") }
         self.init(members: members)
+    }
+}
+
+extension ClusterConfiguration {
+    /// Reads a configuration that nothing follows, such as the body of an entry.
+    package init(whole reader: inout WireReader) throws(WireError) {
+        try self.init(from: &reader)
+        try readAdditions(from: &reader)
+    }
+
+    /// Writes a configuration that nothing follows, such as the body of an entry.
+    package func encodeWhole(into buffer: inout ByteBuffer) {
+        encode(into: &buffer)
+        encodeAdditions(into: &buffer)
+    }
+
+    /// Writes level and move; nothing at the original level.
+    package func encodeAdditions(into buffer: inout ByteBuffer) {
+        guard formatLevel > .original else { return }
+        buffer.writeBool(true)
+        buffer.writeLittle(formatLevel.rawValue)
+        buffer.writeIdentifier(optional: move?.old)
+        buffer.writeIdentifier(optional: move?.new)
+    }
+
+    /// Reads level and move, if they are there.
+    package mutating func readAdditions(from reader: inout WireReader) throws(WireError) {
+        guard reader.hasAddedFields() else { return }
+        formatLevel = FormatLevel(try reader.integer())
+        let (old, new): (ServerUID, ServerUID) = (try reader.identifier(), try reader.identifier())
+        guard old != .none || new != .none else { return }
+        guard old != new, member(old) != nil, member(new) != nil, formatLevel >= .moves else {
+            throw WireError(.malformed, "a move from \(old) to \(new), which are not two members")
+        }
+        move = Move(old: old, new: new)
     }
 }

@@ -11,7 +11,7 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
     /// | --- | --- | --- |
     /// | no | `notLeader`, `noLeader`, `transferring`, `busy`, `unknownServer`, `overwritten`, `shuttingDown` | yes |
     /// | no | `timeout`, `unreachable`, `unknownCluster` | yes |
-    /// | no | `tooLarge`, `malformed`, `deleted`, `forbidden` | no, it would fail again |
+    /// | no | `tooLarge`, `malformed`, `deleted`, `forbidden`, `ambiguousName` | no, it would fail again |
     /// | yes | `replyGone` | no |
     /// | unknown | `outcomeUnknown`, `halted`, `sessionExpired`, `internalError` | if applying it twice does no harm |
     ///
@@ -105,6 +105,8 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
         public static let notNew = Code(rawValue: 32)
         /// The node does not allow this to the owner of the client's certificate, or to whoever has none. Nothing was done.
         public static let forbidden = Code(rawValue: 33)
+        /// Several clusters have this name, and the client was not told which one is meant. Nothing was done.
+        public static let ambiguousName = Code(rawValue: 34)
 
         static let names: [String] = [
             "invalid_argument", "unsupported", "too_large", "not_leader", "no_leader", "transferring", "busy",
@@ -112,7 +114,7 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
             "outcome_unknown", "timeout", "halted", "non_voter", "unknown_member", "not_up_to_date",
             "unknown_machine", "shutting_down", "unreachable", "refused", "malformed", "internal_error",
             "already_leader", "deleted", "cluster_change_not_permitted", "already_member", "session_expired",
-            "reply_gone", "already_started", "not_new", "forbidden",
+            "reply_gone", "already_started", "not_new", "forbidden", "ambiguous_name",
         ]
 
         /// The code's name in lower case with underscores, or `error_` and its number.

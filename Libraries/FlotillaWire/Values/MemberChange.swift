@@ -7,6 +7,9 @@ public enum MemberChange: Equatable, Sendable, WireCodable {
     case add(on: NodeName, MemberRole)
     /// Removes a member.
     case remove(ServerID)
+    /// Adds a member on a node in place of this one, which the leader removes once the new one works. Only for a leader
+    /// whose cluster has `FormatLevel.moves`.
+    case move(ServerUID, to: NodeName)
 
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
@@ -17,6 +20,10 @@ public enum MemberChange: Equatable, Sendable, WireCodable {
         case .remove(let server):
             buffer.writeInteger(UInt8(1))
             buffer.writeServerID(server)
+        case .move(let member, let node):
+            buffer.writeInteger(UInt8(2))
+            buffer.writeIdentifier(member)
+            buffer.writeText(node.description)
         }
     }
 
@@ -25,6 +32,7 @@ public enum MemberChange: Equatable, Sendable, WireCodable {
         switch kind {
         case 0: self = .add(on: try reader.nodeName(), try MemberRole(from: &reader))
         case 1: self = .remove(try reader.serverID())
+        case 2: self = .move(try reader.identifier(), to: try reader.nodeName())
         default: throw WireError(.malformed, "unknown change of members \(kind)")
         }
     }

@@ -1,0 +1,103 @@
+import NIOCore
+
+/// The answer of a node to a `FleetRequest`.
+public enum FleetResponse: Equatable, Sendable {
+    case search(ClusterSearch)
+    case servers(ServerPage)
+    case roster(Roster)
+
+    public var frameType: FrameType {
+        switch self {
+        case .search: .clusterSearch
+        case .servers: .serverPage
+        case .roster: .rosterRead
+        }
+    }
+
+    public func encodeBody(into buffer: inout ByteBuffer) {
+        switch self {
+        case .search(let value): value.encode(into: &buffer)
+        case .servers(let value): value.encode(into: &buffer)
+        case .roster(let value): value.encode(into: &buffer)
+        }
+    }
+
+    /// Reads the body of a frame; `nil` if its type is not one of these.
+    public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> FleetResponse? {
+        var reader = WireReader(body)
+        switch type {
+        case .clusterSearch: return .search(try ClusterSearch(from: &reader))
+        case .serverPage: return .servers(try ServerPage(from: &reader))
+        case .rosterRead: return .roster(try Roster(from: &reader))
+        default: return nil
+        }
+    }
+}
+
+/// What a node has found out about the name of a cluster.
+public struct ClusterSearch: Equatable, Sendable, WireCodable {
+    /// A server that holds the name; `nil` if no node that has answered has one.
+    public var holder: ServerSummary?
+    /// The nodes for a new cluster. Fewer than were asked for if the fleet has no more that are active.
+    public var proposal: [NodeName]
+    /// How many of the proposed nodes are up. They come first.
+    public var upCount: Int
+    /// Whether nodes are up that can't be asked, because they have an earlier release.
+    public var hasOlderNodes: Bool
+    /// Why no cluster may be started on the proposed nodes now; empty if one may.
+    public var obstacle: String
+
+    public init(
+        holder: ServerSummary? = nil, proposal: [NodeName] = [], upCount: Int = 0, hasOlderNodes: Bool = false,
+        obstacle: String = ""
+    ) {
+        self.holder = holder
+        self.proposal = proposal
+        self.upCount = upCount
+        self.hasOlderNodes = hasOlderNodes
+        self.obstacle = obstacle
+    }
+
+    public func encode(into buffer: inout ByteBuffer) {
+        buffer.writeBool(holder != nil)
+        holder?.encode(into: &buffer)
+        buffer.writeList(proposal) { $0.writeText($1.description) }
+        buffer.writeLittle(UInt8(clamping: upCount))
+        buffer.writeBool(hasOlderNodes)
+        buffer.writeText(obstacle, limit: Limits.errorMessageBytes)
+    }
+
+    public init(from reader: inout WireReader) throws(WireError) {
+        self.init(
+            holder: try reader.bool() ? try ServerSummary(from: &reader) : nil,
+            proposal: try reader.list(limit: Limits.members) { (reader) throws(WireError) in try reader.nodeName() },
+            upCount: Int(try reader.integer(as: UInt8.self)), hasOlderNodes: try reader.bool(),
+            obstacle: try reader.string(limit: Limits.errorMessageBytes))
+    }
+}
+
+/// Servers of a node.
+public struct ServerPage: Equatable, Sendable, WireCodable {
+    /// In order of their clusters' names. A page has all servers of a name or none.
+    public var servers: [ServerSummary]
+    /// Whether more servers follow.
+    public var more: Bool
+    /// Whether the node remembers the entry that has ended the cluster which the request names.
+    public var isDeleted: Bool
+
+    public init(servers: [ServerSummary], more: Bool = false, isDeleted: Bool = false) {
+        self.servers = servers
+        self.more = more
+        self.isDeleted = isDeleted
+    }
+
+    public func encode(into buffer: inout ByteBuffer) {
+        buffer.writeList(servers) { $1.encode(into: &$0) }
+        buffer.writeBool(more)
+        buffer.writeBool(isDeleted)
+    }
+
+    public init(from reader: inout WireReader) throws(WireError) {
+        self.init(servers: try reader.serverSummaries(), more: try reader.bool(), isDeleted: try reader.bool())
+    }
+}

@@ -1,0 +1,21 @@
+/// Says what the entries and snapshots of a cluster may contain. A cluster's level only rises, and only to one that the
+/// nodes of all its members have.
+///
+/// A node has a level once it has marked its data directory, so that releases which don't know the level refuse to start
+/// on it.
+public struct FormatLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
+    public var rawValue: UInt8
+
+    public init(_ rawValue: UInt8) { self.rawValue = rawValue }
+
+    /// What releases 0.1 and 0.2 write.
+    public static let original = FormatLevel(0)
+    /// A configuration has its level, and may name a move of a member.
+    public static let moves = FormatLevel(1)
+    /// The highest level that this release knows.
+    public static let highest = moves
+
+    public static func < (left: FormatLevel, right: FormatLevel) -> Bool { left.rawValue < right.rawValue }
+
+    public var description: String { "\(rawValue)" }
+}
