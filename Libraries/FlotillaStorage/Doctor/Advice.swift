@@ -19,7 +19,8 @@ enum Advice {
     /// A missing or damaged identity file.
     static let identity = "Put back a good copy of it, or start the node anew with an empty directory."
     /// The file with the approved versions of state machines.
-    static let approvals = "Nothing needs to be done: the next start makes it anew, and other nodes tell what it lacks."
+    static let settingsFile =
+        "Nothing needs to be done: the next start makes it anew, and other nodes tell what it lacks."
     /// A file of another node.
     static let otherNode = "Put the files of each node back into its own directories."
     /// A file of another format.

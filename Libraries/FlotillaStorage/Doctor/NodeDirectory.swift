@@ -23,10 +23,13 @@ struct NodeDirectory {
     /// Whether the directory contains anything that a node creates.
     var isOfANode: Bool { names.contains { isKnown($0) } }
 
+    private var approvals: SettingsFile<[Approval]> { SettingsFile(.approvals, in: path, files: files) }
+    private var roster: SettingsFile<Roster> { SettingsFile(.roster, in: path, files: files) }
+
     private func isKnown(_ name: String) -> Bool {
         [
             Self.lockName, NodeIdentity.Place.data.fileName, Self.logName, Self.serversName, ApplyMark.fileName,
-            DiscardedFiles.directoryName, ApprovalFile.name,
+            DiscardedFiles.directoryName, approvals.format.name, roster.format.name,
         ].contains(name)
     }
 
@@ -79,7 +82,8 @@ struct NodeDirectory {
     /// - Returns: the node that the files belong to; `none` if no file says so.
     func identity(walNames: [String]?, _ log: inout FindingLog) async -> NodeID {
         reportOtherFiles(&log)
-        await reportApprovals(&log)
+        await report(approvals, of: "which versions of machines are approved", &log)
+        await report(roster, of: "the roster of the fleet", &log)
         let own = await read(.data, in: path, &log)
         let owner = walNames == nil ? .unknown : await read(.writeAheadLog, in: walPath, &log)
         switch (own, owner) {
@@ -135,24 +139,26 @@ struct NodeDirectory {
 
     private func reportOtherFiles(_ log: inout FindingLog) {
         for name in names where !isKnown(name) {
-            let isTemporary = [NodeIdentity.Place.data.fileName + ".tmp", ApprovalFile.unfinishedName].contains(name)
+            let isTemporary = [
+                NodeIdentity.Place.data.fileName + ".tmp", approvals.format.unfinishedName,
+                roster.format.unfinishedName,
+            ].contains(name)
             log.note(
                 "\(path)/\(name)", isTemporary ? "a file that was never finished" : "nothing that a node makes",
                 advice: isTemporary ? Advice.removed : Advice.unknown)
         }
     }
 
-    /// A damaged file is only a note, because other nodes have the approvals too.
-    private func reportApprovals(_ log: inout FindingLog) async {
-        guard names.contains(ApprovalFile.name) else { return }
-        let file = ApprovalFile(in: path, files: files)
+    /// A damaged file is only a note, because other nodes have its contents too.
+    private func report<Contents>(_ file: SettingsFile<Contents>, of what: String, _ log: inout FindingLog) async {
+        guard names.contains(file.format.name) else { return }
         // If this fails, reading the file reports why.
         if let size = try? await files.size(file.path) { log.count(bytes: size) }
         do throws(StorageError) {
             guard try await file.read().damage != nil else { return }
-            log.note(file.path, "which versions of machines are approved can't be read", advice: Advice.approvals)
+            log.note(file.path, "\(what) can't be read", advice: Advice.settingsFile)
         } catch {
-            log.add(error, file: file.path, at: 8, advice: Advice.approvals)
+            log.add(error, file: file.path, at: 8, advice: Advice.settingsFile)
         }
     }
 

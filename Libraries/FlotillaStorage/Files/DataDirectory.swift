@@ -111,7 +111,7 @@ private struct Opening {
         let previous = identity.start
         identity.incarnation.rawValue += 1
         identity.start = newNodeID.low
-        try await write(identity, .data, in: path)
+        try await identity.write(.data, in: path, files: files)
         return (identity, previous)
     }
 
@@ -141,20 +141,6 @@ private struct Opening {
                 "\(walPath) holds a write-ahead log, but the data directory \(path) has no identity file "
                     + "'\(Self.identityName)'")
         }
-        try await write(identity, .writeAheadLog, in: walPath)
-    }
-
-    private func write(
-        _ identity: NodeIdentity, _ place: NodeIdentity.Place, in directory: String
-    ) async throws(StorageError) {
-        let bytes = identity.encoded(for: place)
-        let memory = AlignedMemory(capacity: bytes.readableBytes)
-        bytes.withUnsafeReadableBytes { bytes in
-            guard let base = bytes.baseAddress else { return }
-            memory.base.copyMemory(from: base, byteCount: bytes.count)
-        }
-        try await asStorageError { () async throws(FileSystemError) in
-            try await files.durablyReplace(place.fileName, in: directory, count: bytes.readableBytes, from: memory)
-        }
+        try await identity.write(.writeAheadLog, in: walPath, files: files)
     }
 }

@@ -6,7 +6,7 @@ import NIOCore
 /// | offset | bytes | field |
 /// | --- | --- | --- |
 /// | 0 | 8 | `FLOTNODE` in the data directory, `FLOTWNOD` in the directory of the write-ahead log |
-/// | 8 | 2 | major version |
+/// | 8 | 2 | major version: 1 + the node's format level |
 /// | 10 | 2 | minor version |
 /// | 12 | 4 | length of what follows, without the checksum |
 /// | 16 | 16 | NodeID |
@@ -32,6 +32,8 @@ struct NodeIdentity: Equatable {
     var name: NodeName
     /// The random number of the last start. Two starts from copies of the same files have different ones.
     var start: UInt64 = 0
+    /// What the node may have stored. It is part of the major version, so that earlier releases refuse the directory.
+    var level = FormatLevel.original
 
     /// The file's contents.
     func encoded(for place: Place) -> ByteBuffer {
@@ -42,7 +44,7 @@ struct NodeIdentity: Equatable {
         body.writeLittle(start)
         var buffer = ByteBuffer()
         buffer.writeLittle(place.rawValue)
-        buffer.writeLittle(Self.major)
+        buffer.writeLittle(Self.major + UInt16(level.rawValue))
         buffer.writeLittle(Self.minor)
         buffer.writeBlock(body)
         buffer.writeLittle(buffer.withUnsafeReadableBytes { Checksum.crc32c($0) })
@@ -67,9 +69,12 @@ struct NodeIdentity: Equatable {
                 == bytes.little(UInt32.self, at: 16 + length)
         else { throw damaged("its checksum does not match", at: 16 + length) }
         let major = bytes.little(UInt16.self, at: 8)
-        guard major == Self.major else {
-            throw StorageError(.version, "\(path) has format \(major), this program reads \(Self.major) only")
+        let highest = Self.major + UInt16(FormatLevel.highest.rawValue)
+        guard (Self.major...highest).contains(major) else {
+            throw StorageError(
+                .version, "\(path) has format \(major), this program reads \(Self.major) to \(highest) only")
         }
+        level = FormatLevel(UInt8(major - Self.major))
         var reader = WireReader(ByteBuffer(bytes: bytes[16..<16 + length]))
         do throws(WireError) {
             nodeID = try reader.identifier()
@@ -106,5 +111,21 @@ extension NodeIdentity {
         }
         guard let count else { return nil }
         return try NodeIdentity(UnsafeRawBufferPointer(rebasing: memory.bytes[..<count]), place: place, path: path)
+    }
+
+    /// Replaces the identity file of a directory durably.
+    func write(_ place: Place, in directory: String, files: AsyncFiles) async throws(StorageError) {
+        try await asStorageError { () async throws(FileSystemError) in
+            try await files.durablyReplace(place.fileName, in: directory, with: encoded(for: place))
+        }
+    }
+
+    /// Marks a data directory with a format level, unless it has it.
+    static func raise(to level: FormatLevel, in directory: String, files: AsyncFiles) async throws(StorageError) {
+        guard var identity = try await read(.data, in: directory, files: files) else {
+            throw StorageError(.wrongNode, "the data directory \(directory) has lost its file '\(Place.data.fileName)'")
+        }
+        identity.level = max(identity.level, level)
+        try await identity.write(.data, in: directory, files: files)
     }
 }

@@ -76,7 +76,7 @@ struct WALEntriesReader {
         guard header.kind == .configuration else { return }
         var reader = WireReader(ByteBuffer(bytes: body))
         do {
-            configurations.append((header.index, try ClusterConfiguration(from: &reader)))
+            configurations.append((header.index, try ClusterConfiguration(whole: &reader)))
         } catch {
             damages.append(damage(.entryBody, at: place, entries: header.index...header.index))
         }

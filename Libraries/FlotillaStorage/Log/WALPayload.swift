@@ -92,7 +92,7 @@ enum WALPayload {
         buffer.writeText(creation.machine)
         buffer.writeBlock(creation.machineConfiguration)
         buffer.writeLittle(creation.createdAt)
-        creation.initial.encode(into: &buffer)
+        creation.initial.encodeWhole(into: &buffer)
     }
 
     /// Decodes a payload whose checksum is right.
@@ -140,7 +140,7 @@ enum WALPayload {
         let machine = try reader.string()
         let machineConfiguration = try reader.block(limit: Limits.machineConfigurationBytes)
         let createdAt: UInt64 = try reader.integer()
-        let initial = try ClusterConfiguration(from: &reader)
+        let initial = try ClusterConfiguration(whole: &reader)
         return ServerCreation(
             uid: uid, clusterID: clusterID, clusterName: clusterName, id: id, machine: machine,
             machineConfiguration: machineConfiguration, initial: initial, createdAt: createdAt)

@@ -15,6 +15,10 @@ public struct RecoveredNode {
     public var deletedDirectories: [ServerUID] = []
     /// The approved versions of state machines; `nil` if none were saved or the file can't be read.
     public var approvals: [Approval]?
+    /// The node's copy of the roster; `nil` if none was saved or the file can't be read.
+    public var roster: Roster?
+    /// The level that the data directory is marked with.
+    public var formatLevel = FormatLevel.original
     /// The servers with entries in each full file of the write-ahead log, oldest file first.
     public var closedFiles: [WALFileContents]
     /// What the write-ahead log needs to continue.

@@ -59,13 +59,20 @@ public struct Recovery {
         recovery.progress = progress
         for damage in contents.damages { recovery.reader.add(damage) }
         try await recovery.read()
-        let approvals = ApprovalFile(in: dataDirectory, files: files)
-        await approvals.removeUnfinished()
-        let noted = try await approvals.read()
         var node = recovery.result(with: contents)
-        node.approvals = noted.approvals
-        if let damage = noted.damage { node.report.harmless.append(damage) }
+        node.approvals = try await read(SettingsFile(.approvals, in: dataDirectory, files: files), &node.report)
+        node.roster = try await read(SettingsFile(.roster, in: dataDirectory, files: files), &node.report)
+        node.formatLevel = try await NodeIdentity.read(.data, in: dataDirectory, files: files)?.level ?? .original
         return node
+    }
+
+    private static func read<Contents>(
+        _ file: SettingsFile<Contents>, _ report: inout RecoveryReport
+    ) async throws(StorageError) -> Contents? {
+        await file.removeUnfinished()
+        let (contents, damage) = try await file.read()
+        if let damage { report.harmless.append(damage) }
+        return contents
     }
 
     /// Compares the servers' files with the log, and reports missing data as damage.

@@ -70,7 +70,7 @@ struct SegmentIndexBuilder: Sendable {
     mutating func addConfiguration(_ body: UnsafeRawBufferPointer) throws(WireError) {
         var reader = WireReader(ByteBuffer(bytes: body))
         configurations.append(
-            Segment.StoredConfiguration(index: last, configuration: try ClusterConfiguration(from: &reader)))
+            Segment.StoredConfiguration(index: last, configuration: try ClusterConfiguration(whole: &reader)))
     }
 
     /// The CRC32C of the records.
@@ -92,7 +92,7 @@ struct SegmentIndexBuilder: Sendable {
         }
         for stored in configurations {
             var encoded = ByteBuffer()
-            stored.configuration.encode(into: &encoded)
+            stored.configuration.encodeWhole(into: &encoded)
             tail.writeLittle(stored.index.rawValue)
             tail.writeBlock(encoded)
         }

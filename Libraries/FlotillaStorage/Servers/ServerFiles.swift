@@ -70,11 +70,12 @@ package struct ServersDirectory: Sendable {
         server.segments = loaded.set
         let (snapshots, found) = try await SnapshotSet.load(directory: server.snapshots.directory, files: files)
         server.snapshots = snapshots
-        var damages = loaded.damages + Self.serious(found, in: snapshots)
-        if let newest = snapshots.newestSnapshot {
+        try await keepSnapshotWithMetadata(of: &server)
+        var damages = loaded.damages + Self.serious(found, in: server.snapshots)
+        if server.metadata == nil, let newest = snapshots.newestSnapshot {
             do throws(StorageError) {
                 server.metadata = try await StorageError.retryingReads { () async throws(StorageError) in
-                    try await SnapshotReader.with(newest, files: files) { $0.metadata }
+                    try await SnapshotSummary.metadata(of: newest, files: files)
                 }
             } catch {
                 guard error.isOfDamage else { throw error }
@@ -84,6 +85,27 @@ package struct ServersDirectory: Sendable {
         }
         try await dropOrphans(of: &server, in: directory)
         return (server, damages)
+    }
+
+    /// Uses the newest snapshot although it is damaged, if its metadata can be read. The server then knows its members and
+    /// where its log begins, so it can vote until it is replaced. Its machine will fail to restore the snapshot.
+    private func keepSnapshotWithMetadata(of server: inout ServerFiles) async throws(StorageError) {
+        guard let file = server.snapshots.damaged.last(where: { $0.kind == .snapshot }),
+            file.index > server.snapshots.newestSnapshot?.index ?? .zero
+        else { return }
+        do throws(StorageError) {
+            let metadata = try await SnapshotSummary.metadata(of: file, files: files)
+            guard metadata.index == file.index, metadata.term == file.term else { return }
+            server.metadata = metadata
+        } catch {
+            guard error.code == .corrupt || error.isOfDamage else { throw error }
+            return
+        }
+        // The count of live entries is not known. Any of them may be live, so none is dropped.
+        server.snapshots.insert(
+            SnapshotFile(
+                directory: file.directory, kind: file.kind, index: file.index, term: file.term, bytes: file.bytes,
+                liveCount: Int(clamping: file.index.rawValue)))
     }
 
     /// The damage that matters: a damaged checkpoint, or a snapshot that a newer one has replaced, is not needed.

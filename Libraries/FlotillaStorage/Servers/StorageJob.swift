@@ -66,12 +66,16 @@ package struct StorageJob: Sendable {
         case tidyDiscards(now: UInt64, days: Int)
         /// Saves which versions of state machines are approved.
         case noteApprovals([Approval])
+        /// Saves the roster.
+        case noteRoster(Roster)
+        /// Marks the data directory with a format level.
+        case markDirectory(FormatLevel)
     }
 
     /// Whether a request waits for the job. Then it should not queue behind long ones.
     package var isUrgent: Bool {
         switch work {
-        case .read, .lookUp, .readChunk: true
+        case .read, .lookUp, .readChunk, .noteRoster, .markDirectory: true
         default: false
         }
     }

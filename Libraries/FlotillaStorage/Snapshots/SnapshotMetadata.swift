@@ -18,6 +18,7 @@ import NIOCore
 /// | 8 | index of the configuration, 0 for the initial one |
 /// | n | the configuration |
 /// | 4 + n | digest of the state: its length, 64 at most, and its bytes; reserved, length 0 |
+/// | 0 or 34 | format level and move of the configuration, from level 1 on |
 package struct SnapshotMetadata: Sendable, Equatable {
     /// The cluster.
     package var cluster: ClusterID
@@ -67,6 +68,7 @@ extension SnapshotMetadata: WireCodable {
         buffer.writeLittle(configurationIndex.rawValue)
         configuration.encode(into: &buffer)
         buffer.writeBlock(stateDigest ?? ByteBuffer())
+        configuration.encodeAdditions(into: &buffer)
     }
 
     package init(from reader: inout WireReader) throws(WireError) {
@@ -80,6 +82,7 @@ extension SnapshotMetadata: WireCodable {
         configuration = try ClusterConfiguration(from: &reader)
         let digest = try reader.block(limit: Self.digestBytesMax)
         stateDigest = digest.readableBytes > 0 ? digest : nil
+        try configuration.readAdditions(from: &reader)
         guard index > .zero, configurationIndex <= index else {
             throw WireError(.malformed, "a snapshot at \(index) with the configuration of \(configurationIndex)")
         }

@@ -23,20 +23,41 @@ struct SnapshotSummary {
     ) async throws(StorageError) {
         self.name = name
         self.directory = directory
-        let (header, seed) = try await Self.header(name, in: directory, &bytes)
-        self.seed = seed
-        let length = UInt64(header.metadataLength)
-        blocksStart = UInt64(SnapshotHeader.byteCount) + length
-        guard length <= SnapshotFormat.metadataBytesMax, length <= bytes.size - SnapshotFormat.fileBytesMin else {
-            throw directory.damaged(name, at: 12, kind: .fileHeader, "metadata of \(length) bytes does not fit")
-        }
-        metadata = try await Self.metadata(header, name, in: directory, &bytes)
+        (metadata, seed, blocksStart) = try await Self.head(name, in: directory, &bytes)
         end = try await Self.end(seed, name, in: directory, &bytes)
         guard end.tally.liveIndexes <= metadata.index.rawValue else {
             throw directory.damaged(
                 name, at: bytes.size - UInt64(SnapshotEnd.byteCount), kind: .snapshotEnd,
                 "\(end.tally.liveIndexes) live indexes in a snapshot at \(metadata.index)")
         }
+    }
+
+    /// Reads only the metadata of a file, whose other parts may be damaged.
+    static func metadata(of file: SnapshotFile, files: AsyncFiles) async throws(StorageError) -> SnapshotMetadata {
+        var bytes = try await SnapshotBytes.open(file.name, in: file.directory, files: files)
+        do throws(StorageError) {
+            let metadata = try await head(file.name, in: file.directory, &bytes).metadata
+            try await bytes.close()
+            return metadata
+        } catch {
+            // Report the first error.
+            _ = try? await bytes.close()
+            throw error
+        }
+    }
+
+    /// Reads and verifies what stands before the first block.
+    private static func head(
+        _ name: String, in directory: SnapshotDirectory, _ bytes: inout SnapshotBytes
+    ) async throws(StorageError) -> (metadata: SnapshotMetadata, seed: UInt32, blocksStart: UInt64) {
+        let (header, seed) = try await header(name, in: directory, &bytes)
+        let length = UInt64(header.metadataLength)
+        guard length <= SnapshotFormat.metadataBytesMax, length <= bytes.size - SnapshotFormat.fileBytesMin else {
+            throw directory.damaged(name, at: 12, kind: .fileHeader, "metadata of \(length) bytes does not fit")
+        }
+        return (
+            try await metadata(header, name, in: directory, &bytes), seed, UInt64(SnapshotHeader.byteCount) + length
+        )
     }
 
     /// Throws if the snapshot is not the one that its name and directory say.

@@ -1,0 +1,141 @@
+import FlotillaWire
+import NIOCore
+
+/// A small file in a data directory that is replaced as a whole. Other nodes have what it says too, so the node starts
+/// even if the file is damaged.
+///
+/// | offset | bytes | field |
+/// | --- | --- | --- |
+/// | 0 | 8 | magic |
+/// | 8 | 2 | major version |
+/// | 10 | 2 | minor version |
+/// | 12 | … | contents |
+/// | … | 4 | CRC32C of everything before |
+struct SettingsFile<Contents: Sendable>: Sendable {
+    /// What differs between such files.
+    struct Format: Sendable {
+        let name: String
+        let magic: UInt64
+        /// The maximum size of the contents.
+        let contentBytesMax: Int
+        let encode: @Sendable (Contents, inout ByteBuffer) -> Void
+        let decode: @Sendable (inout WireReader) throws -> Contents
+
+        /// The temporary name of the file.
+        var unfinishedName: String { "\(name).tmp" }
+    }
+
+    private static var major: UInt16 { 1 }
+    private static var minor: UInt16 { 0 }
+    private static var headBytes: Int { 12 }
+    private static var checksumBytes: Int { 4 }
+
+    let format: Format
+    private let directory: String
+    private let files: AsyncFiles
+
+    /// The file in a data directory.
+    init(_ format: Format, in directory: String, files: AsyncFiles) {
+        self.format = format
+        self.directory = directory
+        self.files = files
+    }
+
+    /// The file's path.
+    var path: String { "\(directory)/\(format.name)" }
+
+    /// Reads the contents.
+    ///
+    /// - Returns: `nil` if the file does not exist or can't be read. In the second case also the damage: the file is
+    ///   written anew then.
+    /// - Throws: `version` for a file of another format, and other errors of the file system.
+    func read() async throws(StorageError) -> (contents: Contents?, damage: Damage?) {
+        let damage = Damage(file: path, offset: 0, kind: .fileHeader)
+        let byteCountMax = Self.headBytes + format.contentBytesMax + Self.checksumBytes
+        let bytes: ByteBuffer
+        do throws(FileSystemError) {
+            guard let size = try await files.size(path) else { return (nil, nil) }
+            guard size <= UInt64(byteCountMax) else { return (nil, damage) }
+            bytes = try await files.contents(of: path, atMost: byteCountMax)
+        } catch {
+            guard error.isOfDamage else { throw StorageError(error) }
+            return (nil, damage)
+        }
+        guard let contents = try decode(bytes) else { return (nil, damage) }
+        return (contents, nil)
+    }
+
+    private func decode(_ bytes: ByteBuffer) throws(StorageError) -> Contents? {
+        var rest = bytes
+        guard var covered = rest.readSlice(length: max(0, bytes.readableBytes - Self.checksumBytes)),
+            covered.readableBytes >= Self.headBytes,
+            rest.readInteger(endianness: .little) == covered.withUnsafeReadableBytes({ Checksum.crc32c($0) })
+        else { return nil }
+        let (magic, major) = covered.withUnsafeReadableBytes { bytes in
+            (bytes.little(UInt64.self, at: 0), bytes.little(UInt16.self, at: 8))
+        }
+        guard magic == format.magic else { return nil }
+        guard major == Self.major else {
+            throw StorageError(.version, "\(path) has format \(major), this program reads \(Self.major) only")
+        }
+        covered.moveReaderIndex(forwardBy: Self.headBytes)
+        var reader = WireReader(covered)
+        // Any error here means that the file is damaged.
+        return try? format.decode(&reader)
+    }
+
+    /// Saves the contents durably.
+    func write(_ contents: Contents) async throws(FileSystemError) {
+        var buffer = ByteBuffer()
+        buffer.writeLittle(format.magic)
+        buffer.writeLittle(Self.major)
+        buffer.writeLittle(Self.minor)
+        format.encode(contents, &buffer)
+        buffer.writeLittle(buffer.withUnsafeReadableBytes { Checksum.crc32c($0) })
+        try await files.durablyReplace(format.name, in: directory, with: buffer)
+    }
+
+    /// Deletes the file that an interrupted write has left.
+    func removeUnfinished() async {
+        // A failure does no harm, and the next write deletes the file too.
+        _ = try? await files.removeIfThere("\(directory)/\(format.unfinishedName)")
+    }
+}
+
+extension SettingsFile.Format where Contents == [Approval] {
+    /// The file `approved`, with the magic `FLOTVERS`: which versions of state machines are approved. It has the number of
+    /// machines (4), and for each its name (text), the version (4), and 1 if the node only assumes the approval, else 0 (1).
+    static var approvals: Self {
+        Self(
+            name: "approved", magic: 0x5352_4556_544f_4c46,
+            contentBytesMax: 4 + Limits.machinesPerNode * (Limits.nameBytes + 7),
+            encode: { approvals, buffer in buffer.writeList(approvals) { $1.encode(into: &$0) } },
+            decode: { reader in
+                try reader.list(limit: Limits.machinesPerNode) { (reader) throws(WireError) in
+                    try Approval(from: &reader)
+                }
+            })
+    }
+}
+
+extension SettingsFile.Format where Contents == Roster {
+    /// The file `fleet`, with the magic `FLOTROST`: the roster, encoded as on the wire.
+    static var roster: Self {
+        Self(
+            name: "fleet", magic: 0x5453_4f52_544f_4c46,
+            contentBytesMax: 5 + Limits.rosterNodes * (4 + Roster.Node.byteCountMax),
+            encode: { $0.encode(into: &$1) }, decode: { try Roster(from: &$0) })
+    }
+}
+
+extension AsyncFiles {
+    /// Replaces a small file durably.
+    func durablyReplace(_ name: String, in directory: String, with bytes: ByteBuffer) async throws(FileSystemError) {
+        let memory = AlignedMemory(capacity: bytes.readableBytes)
+        bytes.withUnsafeReadableBytes { bytes in
+            guard let base = bytes.baseAddress else { return }
+            memory.base.copyMemory(from: base, byteCount: bytes.count)
+        }
+        try await durablyReplace(name, in: directory, count: bytes.readableBytes, from: memory)
+    }
+}
