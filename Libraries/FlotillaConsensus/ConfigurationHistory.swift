@@ -18,6 +18,9 @@ struct ConfigurationHistory: Sendable {
     /// The configuration in force, with the index of its entry.
     var latest: Item { items[items.count - 1] }
 
+    /// The configuration before the latest; the latest if there is no other.
+    var previous: ClusterConfiguration { items[max(0, items.count - 2)].configuration }
+
     /// The last configuration at or before `commitIndex`.
     func committed(at commitIndex: LogIndex) -> Item {
         items.last { $0.index <= commitIndex } ?? items[0]

@@ -10,6 +10,11 @@ public enum MembershipChange: Equatable, Sendable {
     /// Replaces a member whose storage is lost by a learner of the same name. Only one voter changes, so this is a
     /// single change, and no leader can fail halfway.
     case replace(ServerUID, by: Member)
+    /// Adds a learner that is to take the place of a member. The caller promotes the one and removes the other. A cluster
+    /// has one move at a time, and needs `FormatLevel.moves` for it.
+    case move(ServerUID, to: Member)
+    /// Raises the cluster's format level. The members stay as they are.
+    case raiseLevel(FormatLevel)
 }
 
 /// Why the members were not changed. Nothing was appended.
@@ -46,6 +51,13 @@ extension ClusterConfiguration {
             guard member(uid)?.id == new.id, !new.isVoter else { throw .notMember }
             try changed.remove(uid)
             try changed.add(new, target: target)
+        case .move(let uid, to: let new):
+            guard member(uid) != nil, !new.isVoter else { throw .notMember }
+            guard move == nil, formatLevel >= .moves else { throw .notPermitted }
+            guard member(new.uid) == nil else { throw .alreadyMember }
+            try changed.add(new, target: target)
+            changed.move = Move(old: uid, new: new.uid)
+        case .raiseLevel(let level): changed.formatLevel = max(formatLevel, level)
         }
         guard changed.members.contains(where: \.isVoter) else { throw .lastVoter }
         return changed
@@ -54,6 +66,7 @@ extension ClusterConfiguration {
     private mutating func remove(_ uid: ServerUID) throws(MembershipRefusal) {
         guard member(uid) != nil else { throw .notMember }
         members.removeAll { $0.uid == uid }
+        if move?.involves(uid) == true { move = nil }
     }
 
     private mutating func add(_ new: Member, target: LogIndex) throws(MembershipRefusal) {

@@ -12,6 +12,8 @@ struct Peer: Hashable, Sendable {
     var isHeard = false
     /// On a pre-candidate or candidate: whether this member has granted the current request.
     var hasGranted = false
+    /// Whether its vote counts in this server's latest election (`RaftServer.passGate`).
+    var isInElectorate = true
     /// The last term in which this member voted for this server.
     var lastVoteTerm = Term.zero
     /// On a leader: the replication to this member.

@@ -6,10 +6,11 @@ extension RaftServer {
     ///
     /// It also may if only an uncommitted configuration takes its vote away. It may be the only server that has that
     /// configuration, and then nobody else can be elected without it. It does not count itself in such a campaign
-    /// (Ongaro 2014, section 4.2.2 and figure 4.6).
+    /// (Ongaro 2014, section 4.2.2 and figure 4.6). It asks the configuration before the latest, and not the last one that
+    /// it knows to be committed: after a restart its commit index may be far behind.
     var canCampaign: Bool {
         guard removedAt == nil else { return false }
-        return isVoter || (configurationIndex > commitIndex && committedConfiguration.isVoter(uid))
+        return isVoter || (configurationIndex > commitIndex && configurations.previous.isVoter(uid))
     }
 
     /// Campaigns at an operator's request. Does nothing on a leader, on a server that campaigns already, and on one
@@ -36,14 +37,25 @@ extension RaftServer {
         if role == .follower, electionDeadline != nil, voterCount > 1 { armElectionTimer(electionDelay, now: now) }
     }
 
+    /// Has this server wait longer before it campaigns, or not any more. Unlike a reluctant one, it takes over when its
+    /// leader asks it to.
+    package mutating func setLastChoice(_ isLastChoice: Bool, now: Instant) {
+        guard isLastChoice != self.isLastChoice else { return }
+        self.isLastChoice = isLastChoice
+        if role == .follower, electionDeadline != nil, voterCount > 1, lastIndex > .zero {
+            armElectionTimer(electionDelay, now: now)
+        }
+        deadline = earliestDeadline
+    }
+
     /// Handles the end of the election timer.
     mutating func electionTimeout(now: Instant, actions: inout Actions) {
         guard canCampaign else {
             electionDeadline = nil
             return
         }
-        if isUnfitToLead || (role == .candidate && durableHardState != hardState) {
-            // A new term would have to be written to the same slow disk.
+        if isUnfitToLead || isAtGate || (role == .candidate && durableHardState != hardState) {
+            // A new term would have to be written to the same slow disk, or would wait at the same gate.
             armElectionTimer(electionDelay, now: now)
         } else {
             becomePreCandidate(now: now, actions: &actions)
@@ -58,12 +70,37 @@ extension RaftServer {
         set(role: .preCandidate, leader: nil, termBefore: term, actions: &actions)
         for position in peers.indices { peers[position].hasGranted = false }
         armElectionTimer(electionDelay, now: now)
-        guard !hasWon else { return becomeCandidate(kind: .vote, now: now, actions: &actions) }
+        guard !hasWon else { return preVoteWon(now: now, actions: &actions) }
         requestVotes(now: now, actions: &actions)
     }
 
+    private mutating func preVoteWon(now: Instant, actions: inout Actions) {
+        if !isGated { becomeCandidate(kind: .vote, now: now, actions: &actions) }
+    }
+
+    // MARK: The gate
+
+    /// Whether this server has won its pre-vote, and waits for `passGate`.
+    package var isAtGate: Bool { isGated && role == .preCandidate && hasWon }
+
+    /// The members that have granted the current pre-vote.
+    package var preVoters: [ServerUID] { peers.filter(\.hasGranted).map(\.uid) }
+
+    /// Lets a server that waits at the gate ask for votes.
+    ///
+    /// - Parameter electorate: the members whose votes count; `nil` for all.
+    package mutating func passGate(electorate: [ServerUID]?, now: Instant, actions: inout Actions) {
+        guard isAtGate else { return }
+        becomeCandidate(kind: .vote, electorate: electorate, now: now, actions: &actions)
+        deadline = earliestDeadline
+    }
+
+    // MARK: Votes
+
     /// Raises the term and votes for itself. It requests votes once that is durable.
-    mutating func becomeCandidate(kind: VoteRequest.Kind, now: Instant, actions: inout Actions) {
+    mutating func becomeCandidate(
+        kind: VoteRequest.Kind, electorate: [ServerUID]? = nil, now: Instant, actions: inout Actions
+    ) {
         let termBefore = term
         isLeaderHeard = false
         verified = .zero
@@ -71,7 +108,10 @@ extension RaftServer {
         isReplyOwed = false
         pendingVote = nil
         campaignKind = kind
-        for position in peers.indices { peers[position].hasGranted = false }
+        for position in peers.indices {
+            peers[position].hasGranted = false
+            peers[position].isInElectorate = electorate?.contains(peers[position].uid) ?? true
+        }
         campaignCount += 1
         setHardState(HardState(term: term.next, vote: uid), actions: &actions)
         set(role: .candidate, leader: nil, termBefore: termBefore, actions: &actions)
@@ -139,7 +179,7 @@ extension RaftServer {
         }
         guard isCurrentGrant(reply) else { return }
         peers[position].hasGranted = true
-        if role == .preCandidate, hasWon { becomeCandidate(kind: .vote, now: now, actions: &actions) }
+        if role == .preCandidate, hasWon { preVoteWon(now: now, actions: &actions) }
     }
 
     /// Whether the reply is a vote for this server in its current term. It counts until that term has a leader, even if
@@ -152,7 +192,9 @@ extension RaftServer {
     /// Whether a majority of the voters has voted for this server in its current term. It counts itself if it is a
     /// voter.
     private var hasVotes: Bool {
-        let votes = peers.reduce(isVoter ? 1 : 0) { $0 + ($1.isVoter && $1.lastVoteTerm == term ? 1 : 0) }
+        let votes = peers.reduce(isVoter ? 1 : 0) {
+            $0 + ($1.isVoter && $1.isInElectorate && $1.lastVoteTerm == term ? 1 : 0)
+        }
         return votes >= Quorum.size(voters: voterCount)
     }
 

@@ -38,7 +38,9 @@ extension RaftServer {
     mutating func promoteCaughtUpLearner(now: Instant, actions: inout Actions) {
         guard role == .leader, hasPromotable, membershipRefusal == nil else { return }
         var changed = configuration
-        guard let position = changed.members.firstIndex(where: hasReachedTarget) else { return }
+        // The new member of a move must apply entries too, which only the caller can find out.
+        let found = changed.members.firstIndex { $0.uid != changed.move?.new && hasReachedTarget($0) }
+        guard let position = found else { return }
         changed.members[position].role = .voter
         appendConfiguration(changed, now: now, actions: &actions)
     }
@@ -46,7 +48,7 @@ extension RaftServer {
     /// Whether a learner has caught up. It must have its target index and the latest configuration, which proves that
     /// it is reachable now. All later entries must be in flight to it, since commands may have to wait for the new
     /// voter.
-    private func hasReachedTarget(_ member: Member) -> Bool {
+    package func hasReachedTarget(_ member: Member) -> Bool {
         guard case .promotable(let target) = member.role, let position = position(of: member.uid) else { return false }
         let progress = peers[position].progress
         return peers[position].isUp && progress.match >= max(target, configurationIndex)

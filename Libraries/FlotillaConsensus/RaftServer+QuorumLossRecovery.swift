@@ -23,7 +23,8 @@ extension RaftServer {
         let later = Term(min(term.rawValue + Self.termsSkipped, max(Limits.position, term.next.rawValue)))
         becomeFollower(in: later, vote: uid, now: now, actions: &actions)
         removedAt = nil
-        let alone = ClusterConfiguration(members: [member])
+        var alone = ClusterConfiguration(members: [member])
+        alone.formatLevel = configuration.formatLevel
         logTerms.append(count: 1, term: term)
         configurations.append(index: lastIndex, alone)
         adoptConfiguration(now: now)
@@ -34,8 +35,10 @@ extension RaftServer {
         return .success(lastIndex)
     }
 
-    /// Has this server campaign in a later term than another one, unless it is in such a term. Whoever wins then has
-    /// all committed entries, and so proves that the cluster did not end in `other`.
+    /// Has this server campaign in a later term than another one, unless it is in such a term.
+    @available(
+        *, deprecated, message: "An election does not show whether a cluster has ended. Use Event.triggerElection."
+    )
     public mutating func campaign(after other: Term, now: Instant, actions: inout Actions) {
         guard term <= other, other.rawValue < Limits.position, isCredible(other), canCampaign else { return }
         becomeFollower(in: other.next, vote: uid, now: now, actions: &actions)

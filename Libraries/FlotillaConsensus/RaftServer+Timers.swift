@@ -54,7 +54,8 @@ extension RaftServer {
     /// that is reluctant to lead waits longer.
     mutating func armElectionTimer(_ range: ClosedRange<Duration>, now: Instant) {
         guard canCampaign else { return electionDeadline = nil }
-        electionDeadline = now + random.duration(in: range) + (isReluctantToLead ? settings.reluctance : .zero)
+        let restraint = isReluctantToLead ? settings.reluctance : isLastChoice ? settings.electionTimeout : .zero
+        electionDeadline = now + random.duration(in: range) + restraint
     }
 
     /// The range of the random wait for the end of an election. It widens after several campaigns without a leader:

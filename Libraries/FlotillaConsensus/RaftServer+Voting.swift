@@ -61,7 +61,8 @@ extension RaftServer {
     /// holds its pre-vote back, and the other's helps it to win. That endangers nothing, and lasts only for a moment,
     /// since the higher one may be unable to win.
     private func holdsBackPreVote(for sender: ServerUID, _ request: VoteRequest) -> Bool {
-        role == .preCandidate && isFirstVoteRound && isVoter && !isReluctantToLead && sender < uid
+        role == .preCandidate && isFirstVoteRound && isVoter && !isReluctantToLead && !isLastChoice && !isAtGate
+            && sender < uid
             && request.term == term.next
             && request.lastTerm == lastTerm && request.lastIndex == lastIndex
             && peers.contains { $0.uid == sender && $0.isVoter }

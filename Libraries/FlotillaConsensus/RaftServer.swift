@@ -113,6 +113,10 @@ public struct RaftServer: Sendable {
     public internal(set) var isUnfitToLead = false
     /// Whether other members should lead if any can (`Event.reluctantToLead`).
     public internal(set) var isReluctantToLead = false
+    /// Whether the caller wants other members to lead, although this one could.
+    package internal(set) var isLastChoice = false
+    /// Whether the caller has a say between pre-vote and vote: see `isAtGate`.
+    package var isGated = false
     /// A vote that was granted but is not durable yet, and the candidate that waits for it.
     var pendingVote: (reply: VoteReply, to: ServerUID)?
 
