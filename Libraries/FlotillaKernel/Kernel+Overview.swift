@@ -42,8 +42,7 @@ extension Kernel {
                 id: creation.id, uid: server.uid, cluster: creation.clusterName, machine: creation.machine,
                 state: "lost", leader: nil,
                 note: server.damage?.description
-                    ?? "it was given up: its files were damaged, its machine differed from the others, "
-                    + "or another member has gone on alone",
+                    ?? "it was given up: its files were damaged, or another member has gone on alone",
                 values: [])
         }
     }
@@ -54,6 +53,10 @@ extension Kernel {
             NamedValue("stopped_servers", UInt64(stopped.all.count)),
             NamedValue("lost_servers", UInt64(lost.count)),
             NamedValue("deletions", UInt64(deletions.count)),
+            NamedValue("duplicate_names", UInt64(duplicateNames)),
+            NamedValue("format_level", UInt64(ownRow.level.rawValue)),
+            NamedValue("drained", drainedUntil == nil ? 0 : 1),
+            NamedValue("leads_as_last_resort", configuration.leadsAsLastResort ? 1 : 0),
             NamedValue("connections", UInt64(links.count)),
             NamedValue("plain_connections", UInt64(plainConnections)),
             NamedValue("memory_table_bytes", UInt64(clamping: memoryBytes)),
@@ -117,6 +120,8 @@ extension Kernel {
             NamedValue("machine_version", UInt64(server.machineVersion.rawValue)),
             NamedValue("members", UInt64(server.core.configuration.members.count)),
             NamedValue("voters", UInt64(server.core.configuration.voters.count)),
+            NamedValue("size", UInt64(server.core.configuration.size)),
+            NamedValue("format_level", UInt64(server.core.configuration.formatLevel.rawValue)),
             NamedValue("members_differ", knownDifference(of: server) == nil ? 0 : 1),
             NamedValue("last_term", server.core.logTerms.lastTerm.rawValue),
             NamedValue("first_index", server.core.logTerms.baseIndex.next.rawValue),

@@ -32,5 +32,6 @@ extension Kernel {
             peer.excludedServers.removeAll()
         }
         for link in links.all { link.lastServer = nil }
+        inquiries = NameInquiries()
     }
 }

@@ -39,6 +39,8 @@ import NIOCore
 /// - `Connections`: frames in and out
 /// - `Access`: who may send them
 /// - `Peers`: other nodes, and whether they are up
+/// - `Fleet`: the roster of all nodes, their marks and format levels
+/// - `Names`: which cluster has a name
 /// - `Servers`: the servers of this node, recovered, stopped or lost
 /// - `Clusters`, `Membership`: clusters that are created and deleted, and their members
 /// - `Consensus`: between a server's Raft core (`FlotillaConsensus`) and the rest of the node
@@ -150,14 +152,25 @@ public final class Kernel {
     var peersByID: [NodeID: Peer] = [:]
     /// The number of the last dial.
     var dialNumber: UInt64 = 0
-    /// Nodes of which an operator has said that they never return. They are not among `peers`.
-    var forgottenNodes: Set<NodeID> = []
     /// Requests that wait until this node is connected with another.
     var meetNodeWaiters: [MeetNodeWaiter] = []
     /// Requests that wait until it is durable that nodes are forgotten.
     var forgetNodeWaiters: [ForgetNodeWaiter] = []
     /// The number of the last record that forgets a node, among all records of this start.
     var lastForgetRecord: UInt64 = 0
+
+    // MARK: The fleet
+
+    var rosterBook: RosterBook
+    /// The other nodes that the settings name.
+    let configuredPeers: [NodeName]
+    /// When this node was started.
+    let startedAt: Instant
+    /// Whether this node knows that the fleet has forgotten it. It serves nothing then.
+    package internal(set) var isForgotten = false
+    /// Until when this node is passed over as a leader; `nil` unless it is drained.
+    var drainedUntil: Instant?
+    var inquiries = NameInquiries()
 
     // MARK: Servers
 
@@ -180,8 +193,6 @@ public final class Kernel {
     var lastFlushes: Set<ServerUID> = []
     /// Those of these flushes that have found no room on the disk. They are repeated.
     var lastFlushesToRepeat: [(server: ServerUID, order: FlushOrder)] = []
-    /// Damaged servers that must stay until another member leads or can be elected without them.
-    var irreplaceableServers: [(server: HostedServer, reason: String)] = []
     /// Requests that wait until the change of a server is durable.
     var durableChangeWaiters: [DurableChangeWaiter] = []
     /// Requests that wait until the change of a server is possible.
@@ -193,6 +204,7 @@ public final class Kernel {
 
     /// Clusters that this node is starting for a client.
     var starts: [ClusterID: ClusterStart] = [:]
+    var waitingStarts: [WaitingStart] = []
     /// Servers whose cluster is being deleted.
     var endingServers: [HostedServer] = []
     /// Servers and clusters that were deleted. A deleted cluster is not started here again, but a new member may join
@@ -209,7 +221,7 @@ public final class Kernel {
     var discards: [ServerUID: DiscardOrder] = [:]
     /// When to remove files of deleted servers that were kept long enough.
     var nextTidying: Instant
-    /// Servers whose cluster has lost members on other nodes.
+    /// Servers whose cluster has lost or damaged members on other nodes.
     var serversWithLostMembers: [HostedServer] = []
     /// Nodes that came back with an empty data directory, as this node has told the others.
     var emptyNodes: [NodeName] = []
@@ -313,9 +325,10 @@ public final class Kernel {
             Tombstones.Limits(
                 all: configuration.deletionsMax, least: configuration.deletionsMin, time: configuration.deletionMemory))
         sweep = Sweep(now: now)
-        for peer in recovered.peers where peer.nodeID != identity.id {
-            if peer.isForgotten { forgottenNodes.insert(peer.nodeID) } else { restorePeer(peer) }
-        }
+        rosterBook = RosterBook(recovered.roster ?? Roster())
+        configuredPeers = seeds.map(\.name).filter { $0 != identity.name }
+        startedAt = now
+        recoverRoster(of: recovered)
         for seed in seeds where seed.name != identity.name {
             let peer = findOrAddPeer(named: seed.name, at: seed.address)
             if peer.address != seed.address { peer.seedAddress = seed.address }
@@ -338,7 +351,10 @@ public final class Kernel {
     }
 
     /// Makes a server campaign, as a client's request does.
-    package func triggerElection(of server: HostedServer) { step(server, .triggerElection) }
+    package func triggerElection(of server: HostedServer) {
+        if server.nameCheck?.mode != .private { setStartMode(.named, of: server) }
+        step(server, .triggerElection)
+    }
 
     // MARK: Metrics
 

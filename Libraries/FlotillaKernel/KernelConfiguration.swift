@@ -19,6 +19,9 @@ public struct KernelConfiguration: Sendable {
     /// How long a new connection may stay open without a hello.
     public var helloPatience: Duration = .seconds(5)
 
+    /// Whether the node leads a cluster only while no member on another node can.
+    public var leadsAsLastResort = false
+
     // MARK: Commands, queries and sessions
 
     /// The longest command, in bytes.
@@ -117,8 +120,8 @@ public struct KernelConfiguration: Sendable {
 
     /// The node's data directory, as overviews name it. The kernel itself opens no files.
     public var dataDirectory = ""
-    /// The zone that the node is in, such as a rack or a data centre, at most 255 bytes. Overviews name it, and
-    /// `flotilla cluster start` spreads the members of a cluster over zones. The kernel itself treats all nodes alike.
+    /// The zone that the node is in, such as a rack or a data centre, at most 255 bytes. The roster has it, and
+    /// the members of a new cluster are spread over zones.
     public var zone = ""
 
     /// The defaults.

@@ -20,6 +20,20 @@ public enum KernelEvent: Sendable, Equatable {
     /// Many clusters were deleted and `unheardBy` have not heard of that.
     case manyDeletions(Int, limit: Int, unheardBy: [NodeName])
 
+    // MARK: The fleet
+
+    /// The mark of a node has changed.
+    case nodeMarked(NodeName, NodeID, NodeMark)
+    /// The fleet has forgotten this node, which serves nothing any more.
+    case forgottenByFleet
+    /// This node has marked its data directory with a format level. It can't go back to a release without that level.
+    case formatLevelTaken(FormatLevel)
+    /// A server here and one on another node belong to different clusters of the same name. `areSingle`: both have one
+    /// member only.
+    case duplicateName(ServerID, ClusterID, other: ServerID, ClusterID, areSingle: Bool)
+    /// A new cluster elects no leader, because its name may be taken.
+    case firstElectionWaits(ServerID, reason: String)
+
     // MARK: Clients
 
     /// A client has asked for a change of the cluster, or of the node if none is named.
@@ -47,6 +61,14 @@ public enum KernelEvent: Sendable, Equatable {
     case serverLeftBehind(ServerID, by: NodeName)
     /// A leader here has replaced a lost member on another node.
     case memberReplaced(ClusterName, NodeName)
+    /// The snapshot or the state of a server is wrong for good. It asks its leader to replace it, and votes until then.
+    case serverDamaged(ServerID, reason: String)
+    /// A leader here has removed the old member of a move.
+    case memberMoved(ServerID, to: NodeName)
+    /// A leader here has ended a move by removing one of its two members early.
+    case moveEndedEarly(removed: ServerID, reason: String)
+    /// A node says that the cluster of a server was deleted, but that may have been another history. The server stays.
+    case endRefused(ServerID, toldBy: NodeName)
     /// Another node does not start its member of a cluster.
     case memberRefused(ClusterName, NodeName, reason: String)
 

@@ -51,6 +51,35 @@ extension NodeRuntime {
             )
         case .memberReplaced(let cluster, let node):
             logger.warning("the member of \(cluster) on node \(node) is lost, and replaced by a new one there")
+        case .serverDamaged(let server, let reason):
+            logger.error("\(server) is damaged; it votes until the leader of its cluster has replaced it: \(reason)")
+        case .memberMoved(let server, let node): logger.info("\(server) is moved to node \(node)")
+        case .moveEndedEarly(let server, let reason):
+            logger.warning("a move ends with the removal of \(server): \(reason)")
+        case .endRefused(let server, let node):
+            logger.warning(
+                """
+                node \(node) says that the cluster of \(server) was deleted. After a shrink that may have been another history, \
+                so the server stays. If it is not needed: flotilla server delete \(server)
+                """)
+        case .nodeMarked(let name, let id, let mark): logger.notice("node \(name) (\(id)) is \(mark)")
+        case .forgottenByFleet:
+            logger.critical(
+                """
+                the fleet has forgotten this node (flotilla node forget), so it serves nothing. Its data stays. To use the node \
+                again, start it with an empty data directory
+                """)
+        case .formatLevelTaken(let level):
+            logger.info(
+                "the data directory has format level \(level); releases that don't know it refuse the directory")
+        case .duplicateName(let own, let cluster, let other, let otherCluster, let areSingle):
+            logger.log(
+                level: areSingle ? .notice : .error,
+                """
+                two clusters have one name: \(own) belongs to \(cluster), and \(other) to \(otherCluster). Keep one, and delete \
+                the other: flotilla cluster delete \(own.name) --id ID
+                """)
+        case .firstElectionWaits(let server, let reason): logger.warning("\(server) elects no first leader: \(reason)")
         case .nodesAreEmpty(let nodes, let members, let patience): log(empty: nodes, members: members, patience)
         case .emptyNodeIsOutOfReach(let name, let address):
             logger.error(

@@ -21,12 +21,28 @@ extension Kernel {
             guard request.cluster != .none, request.uid != .none else {
                 throw FlotillaError(.invalidArgument, "a server and its cluster need identities")
             }
+            // The server holds the name from here on, so of two rivals at least one sees the other.
             let server = try createServer(start)
-            guard durableStarts[server.uid] != nil else { return respond(.done, to: ticket) }
-            durableStarts[server.uid]?.append(ticket)
+            askAllNodes(
+                PeerMessage.NameQuestion(name: request.name, cluster: request.cluster), for: .restore(server, ticket))
         } catch {
             respond(.error(error), to: ticket)
         }
+    }
+
+    /// All nodes have said whether they hold the name of a restore, or are silent. Lost servers don't count: they are a
+    /// reason for a restore.
+    func decideRestore(of server: HostedServer, rivals: [ServerSummary], _ ticket: RequestTicket) {
+        guard !server.isDeleted else {
+            return respond(
+                .error(FlotillaError(.unknownServer, "\(server.creation.id) was stopped or deleted")), to: ticket)
+        }
+        if let rival = rivals.first(where: { $0.state != .lost && $0.state != .ending }), server.core.term == .zero {
+            delete(server, isGivenUp: true)
+            return respond(.error(nameIsHeld(by: rival)), to: ticket)
+        }
+        guard durableStarts[server.uid] != nil else { return respond(.done, to: ticket) }
+        durableStarts[server.uid]?.append(ticket)
     }
 
     /// Whether a server has only a part of an archived state, or nothing of it yet.

@@ -23,7 +23,7 @@ extension Kernel {
             withServer(uid, link, correlation) { transfer($0, to: node, ticket) }
         case .triggerElection(let uid):
             withServer(uid, link, correlation) { server in
-                step(server, .triggerElection)
+                triggerElection(of: server)
                 respond(.done, to: link, correlation: correlation)
             }
         case .takeSnapshot(let uid, let timeout):
@@ -71,7 +71,11 @@ extension Kernel {
             }
         case .listVersions: respond(.versions(versions), to: link, correlation: correlation)
         case .approveVersions(let versions): approve(versions, ticket(correlation, on: link, timeout: 0))
-        case .rebuildNode(let name): respond(rebuild(name), to: ticket(correlation, on: link, timeout: 0))
+        case .rebuildNode(let name):
+            let (response, ticket) = (rebuild(name), ticket(correlation, on: link, timeout: 0))
+            guard response == .done else { return respond(response, to: ticket) }
+            respondOnceRosterIsSaved(RosterBook.Waiter(ticket: ticket, wantsRoster: false))
+        case .fleet(let request): receive(request, correlation: correlation, on: link)
         case .archive(let request): receive(request, correlation: correlation, on: link)
         }
     }

@@ -24,13 +24,12 @@ extension Kernel {
         // A removed server may never get the configuration without it. On the wire there must be some member.
         let others = configuration.members.filter { $0.uid != server.uid }
         if server.core.isRemoved, !others.isEmpty { configuration.members = others }
-        respond(
-            .located(
-                Located(
-                    cluster: server.creation.clusterID, machine: server.creation.machine, local: server.uid,
-                    leader: leads ? server.core.leader : nil, term: server.core.term,
-                    configuration: configuration)),
-            to: ticket)
+        var located = Located(
+            cluster: server.creation.clusterID, machine: server.creation.machine, local: server.uid,
+            leader: leads ? server.core.leader : nil, term: server.core.term,
+            configuration: ClusterConfiguration(members: configuration.members))
+        located.namesakes = namesakes(of: server)
+        respond(.located(located), to: ticket)
     }
 
     /// The leader, if its node is up as far as this one knows: a client that is sent to a dead node only comes back.

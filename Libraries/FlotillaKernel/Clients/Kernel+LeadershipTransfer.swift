@@ -8,12 +8,17 @@ extension Kernel {
         guard server.core.role == .leader else { return respond(.error(notLeader(server)), to: ticket) }
         guard let member = server.core.configuration.members.first(where: { $0.id.node == node }) else {
             let error = FlotillaError(.unknownMember, "\(server.creation.clusterName) has no member on \(node)")
-            return respond(.error(error), to: ticket)
+            // A newer leader may have added it.
+            return respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation, needsMachine: false) {
+                _ in
+                .error(error)
+            }
         }
         guard member.uid == server.uid || server.core.isUp(member.uid) else {
             let error = FlotillaError(.notUpToDate, "\(member.id) is not up")
             return respond(.error(error), to: ticket)
         }
+        if let refusal = refusalOfTransfer(to: member, by: server) { return respond(.error(refusal), to: ticket) }
         guard server.transferWaiter == nil else {
             return respond(.error(FlotillaError(.transferring, "another transfer is on its way")), to: ticket)
         }

@@ -20,6 +20,7 @@ extension Kernel {
                 return
             }
             let server = try createServer(try plan(request))
+            setStartMode(.named, of: server)
             guard durableStarts[server.uid] != nil else { return respond(.done, to: ticket) }
             durableStarts[server.uid]?.append(ticket)
         } catch {
@@ -54,6 +55,6 @@ extension Kernel {
         }
         return PeerMessage.StartServer(
             cluster: request.cluster, name: request.name, machine: request.machine,
-            machineConfiguration: request.machineConfiguration, initial: ClusterConfiguration(members: members))
+            machineConfiguration: request.machineConfiguration, initial: firstConfiguration(of: members))
     }
 }

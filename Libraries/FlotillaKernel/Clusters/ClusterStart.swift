@@ -19,14 +19,24 @@ struct ClusterStart {
     var isElecting = false
     /// Whether the cluster had been started before this request. Then nothing is deleted if the request fails.
     var isResumed = false
+    /// The nodes that did not say whether they hold the name.
+    var silent: [NodeName] = []
 
     var members: [Member] { request.initial.members }
     var hasMajority: Bool { started.count > members.count / 2 }
-    /// Whether every member's node has answered.
-    var isComplete: Bool { started.count + refusals.count == members.count }
+    /// Whether a member's node has answered.
+    func hasAnswered(_ node: NodeID) -> Bool { started.contains(node) || refusals[node] != nil }
     /// Whether so many nodes refuse that no majority is possible.
     var isHopeless: Bool { members.count { mayHost($0.nodeID) } <= members.count / 2 }
 
     /// Whether a node has not refused for good to host its member. One that is `busy` is asked again.
     func mayHost(_ node: NodeID) -> Bool { refusals[node].map { $0.code == .busy } ?? true }
+}
+
+/// A request to start a cluster that waits a moment for nodes which have just been started themselves.
+struct WaitingStart {
+    var request: ClientRequest.StartCluster
+    var ticket: RequestTicket
+    /// When the start goes ahead with the nodes as they are.
+    var limit: Instant
 }

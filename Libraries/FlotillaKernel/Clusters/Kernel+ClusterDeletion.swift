@@ -3,6 +3,14 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
+/// A server that has applied the entry which ends its cluster, and has it on disk.
+struct ClusterEnding {
+    var since: Instant
+    /// On the leader: when it next tells the other nodes, and those that have confirmed the end.
+    var nextNotice: Instant
+    var heardBy: Set<NodeID> = []
+}
+
 /// The deletion of a whole cluster. Its leader appends an entry that ends it. Each member that has applied this entry
 /// is deleted; its node remembers that and tells the other nodes.
 extension Kernel {
@@ -64,20 +72,20 @@ extension Kernel {
     ///
     /// A follower is deleted as soon as it has applied the end and has it on disk, since it has acknowledged it then.
     /// The leader is deleted last: the others learn from it that the end is committed, and when it answers, a new
-    /// cluster can have the same name. But it waits only `deletionPatience` for members that are up.
+    /// cluster can have the same name. But it waits only `deletionPatience` for the other nodes.
     ///
     /// - Returns: whether the server is deleted.
     func deleteIfClusterEnded(_ server: HostedServer) -> Bool {
         guard let end = server.core.committedEnd, let term = server.core.logTerms.term(at: end) else { return false }
         guard server.applied >= end || needNotApply(server), server.core.durableIndex >= end else { return false }
-        if server.endedAt == nil {
-            server.endedAt = now
+        if server.ending == nil {
+            server.ending = ClusterEnding(since: now, nextNotice: now)
             notifyEndOfLife(of: server)
             addToEnding(server)
         }
-        guard server.core.role != .leader || hasWaitedForOthers(server) else { return false }
-        deleteWithCluster(
-            server, PeerMessage.DeletedCluster(cluster: server.creation.clusterID, index: end, term: term))
+        let deleted = PeerMessage.DeletedCluster(cluster: server.creation.clusterID, index: end, term: term)
+        guard server.core.role != .leader || hasWaitedForOthers(server, deleted) else { return false }
+        deleteWithCluster(server, deleted)
         return true
     }
 
@@ -88,12 +96,34 @@ extension Kernel {
         server.failure != nil || server.core.role != .leader && server.isApplyStalled
     }
 
-    /// How long a leader waits for members that are up to be deleted.
+    /// How long a leader waits until the other nodes have nothing of its cluster.
     private static let deletionPatience = Duration.seconds(2)
+    /// How often it tells them. A node confirms an end that it hears again after it has stored it.
+    private static let noticeInterval = Duration.milliseconds(40)
 
-    private func hasWaitedForOthers(_ server: HostedServer) -> Bool {
-        let limit = server.endedAt.map { $0 + Self.deletionPatience } ?? now
-        return limit <= now || !server.members.contains { server.core.isUp($0.uid) }
+    /// Tells all nodes of the end that don't get it from the log. Any of them may have a stopped or a removed server, which
+    /// keeps a new cluster of the same name off its node.
+    ///
+    /// - Returns: whether all nodes that are up have confirmed it, or the time is over.
+    private func hasWaitedForOthers(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) -> Bool {
+        guard let ending = server.ending, now < ending.since + Self.deletionPatience else { return true }
+        let following = server.members.filter { server.core.isUp($0.uid) }
+        let others = peers.filter { peer in
+            peer.isUp && peer.deletions.answers && peer.id.map(ending.heardBy.contains) == false
+                && !following.contains { $0.peer === peer }
+        }
+        if ending.nextNotice <= now {
+            server.ending?.nextNotice = now + Self.noticeInterval
+            for peer in others { send(.clustersDeleted([end]), to: peer) }
+        }
+        return following.isEmpty && others.isEmpty
+    }
+
+    /// Another node has nothing of a cluster any more.
+    func endWasHeard(of cluster: ClusterID, by peer: Peer) {
+        guard let server = serversByCluster[cluster], server.ending != nil, let node = peer.id else { return }
+        server.ending?.heardBy.insert(node)
+        markDirty(server)
     }
 
     /// Deletes a server together with its cluster, and tells the nodes of the other members.
@@ -136,10 +166,10 @@ extension Kernel {
             server.endWaiters.removeAll { $0.deadline <= now || links[$0.link] == nil }
             let error = FlotillaError(
                 .timeout, "the end of cluster \(server.creation.clusterName) is not committed yet, and may still be")
-            for ticket in late { respond(server.endedAt == nil ? .error(error) : .done, to: ticket) }
-            if server.endedAt != nil { markDirty(server) }
+            for ticket in late { respond(server.ending == nil ? .error(error) : .done, to: ticket) }
+            if server.ending != nil { markDirty(server) }
         }
-        endingServers.removeAll { $0.endWaiters.isEmpty && $0.endedAt == nil }
+        endingServers.removeAll { $0.endWaiters.isEmpty && $0.ending == nil }
     }
 
     // MARK: Storage

@@ -4,12 +4,41 @@ import FlotillaWire
 import NIOCore
 
 /// How a cluster starts. The node that a client asks coordinates it: it makes the members' identities, sends every
-/// member's node the same configuration, triggers an election once a majority runs, and answers once there is a leader.
+/// member's node the same configuration, triggers an election once a majority runs, and answers once the first entry is
+/// committed. The election checks the name (`checkGate`).
 extension Kernel {
     // MARK: Requests
 
     /// A client asks for a cluster to be started.
     func start(_ request: ClientRequest.StartCluster, ticket: RequestTicket) {
+        let patience = min(Self.patienceWithNewNodes, (ticket.deadline - now) / 2)
+        startOrWait(WaitingStart(request: request, ticket: ticket, limit: now + patience))
+    }
+
+    /// How long a start waits for a node that was never met, or that is about to take on the fleet's format level.
+    private static let patienceWithNewNodes = Duration.seconds(2)
+
+    /// Goes on with the starts whose nodes are ready by now, or whose patience is over.
+    func retryWaitingStarts() {
+        let waiting = waitingStarts
+        waitingStarts = []
+        for start in waiting where links[start.ticket.link] != nil { startOrWait(start) }
+    }
+
+    private func startOrWait(_ start: WaitingStart) {
+        let (unmet, level) = (unmetPeers, fleetLevel)
+        let isEarly = start.request.nodes.contains { name in
+            let row = (try? findNode(name)).flatMap { roster[$0.0] }
+            return unmet.contains(name) || isUp(name) && row.map { $0.zone != nil && $0.level < level } ?? false
+        }
+        guard isEarly, now < start.limit, !rosterBook.isOutOfSpace else {
+            return startNow(start.request, ticket: start.ticket)
+        }
+        waitingStarts.append(start)
+    }
+
+    private func startNow(_ request: ClientRequest.StartCluster, ticket: RequestTicket) {
+        let mode = request.mode ?? (request.nodes.count == 1 ? .private : .named)
         if let running = starts[request.cluster] {
             starts[request.cluster]?.tickets = running.tickets + [ticket]
             return
@@ -21,6 +50,7 @@ extension Kernel {
                     starts[cluster]?.tickets.append(ticket)
                     return
                 }
+                setStartMode(mode, of: existing)
                 return resumeStart(of: existing, ticket: ticket)
             }
             if let existing = stopped[request.cluster] {
@@ -28,7 +58,7 @@ extension Kernel {
             }
             let start = ClusterStart(request: try plan(request), tickets: [ticket], deadline: ticket.deadline)
             starts[request.cluster] = start
-            begin(start)
+            begin(start, mode)
         } catch {
             respond(.error(error), to: ticket)
         }
@@ -85,8 +115,14 @@ extension Kernel {
         if let namesake = serversByName[request.name] ?? stopped[request.name] { throw nameIsTaken(by: namesake) }
         var nodes: [(name: NodeName, id: NodeID, address: NodeAddress)] = []
         for name in request.nodes {
-            let (id, address) = try findNode(name)
+            let (id, address) = try findNode(name, orStandIn: true)
             nodes.append((name, id, address))
+        }
+        if 2 * nodes.count(where: \.id.isStandIn) >= nodes.count, let unmet = nodes.first(where: \.id.isStandIn) {
+            throw neverMet(unmet.name)
+        }
+        for node in nodes where !node.id.isStandIn {
+            if let refusal = refusalOfMembers(on: node.id, named: node.name) { throw refusal }
         }
         let members = nodes.map { node in
             Member(
@@ -96,8 +132,15 @@ extension Kernel {
         }
         return PeerMessage.StartServer(
             cluster: request.cluster, name: request.name, machine: request.machine,
-            machineConfiguration: request.machineConfiguration, initial: ClusterConfiguration(members: members),
+            machineConfiguration: request.machineConfiguration, initial: firstConfiguration(of: members),
             createdAt: .max)
+    }
+
+    /// The configuration of a new cluster, at the highest format level that its nodes have.
+    func firstConfiguration(of members: [Member]) -> ClusterConfiguration {
+        var configuration = ClusterConfiguration(members: members)
+        configuration.formatLevel = commonLevel(of: members)
+        return configuration
     }
 
     /// The identity of a first member, which follows from the cluster, its nodes and the member's own node. So a client
@@ -115,26 +158,36 @@ extension Kernel {
     }
 
     /// The identity and the address of a node that is to get a member.
-    func findNode(_ name: NodeName) throws(FlotillaError) -> (NodeID, NodeAddress) {
+    ///
+    /// - Parameter orStandIn: whether a configured node that was never met gets a stand-in. The roster has that as
+    ///   replaced, so the node gets the member when it is met.
+    func findNode(_ name: NodeName, orStandIn: Bool = false) throws(FlotillaError) -> (NodeID, NodeAddress) {
         if name == identity.name { return (identity.id, identity.address) }
-        let known = peers.filter { $0.name == name && $0.id != nil }
+        let named = peers.filter { $0.name == name }
+        let known = named.filter { $0.id != nil && ($0.isUp || mark(of: $0.id) != .replaced) }
         let only = known.count == 1 ? known[0] : nil
-        if let peer = currentNode(of: known) ?? only, let id = peer.id {
-            return (id, peer.address)
-        }
+        if let peer = currentNode(of: known) ?? only, let id = peer.id { return (id, peer.address) }
         // A guess could choose a node that no longer exists, and its member would never start.
-        let reason =
-            known.isEmpty
-            ? "has never heard from a node named \(name)"
-            : "knows \(known.count) nodes that were named \(name) one after the other, and is connected to none of them"
-        throw FlotillaError(.unreachable, "node \(identity.name) \(reason)")
+        guard known.isEmpty else {
+            throw FlotillaError(
+                .unreachable,
+                "node \(identity.name) knows \(known.count) nodes that were named \(name) one after the other, and is "
+                    + "connected to none of them")
+        }
+        guard orStandIn, unmetPeers.contains(name), let peer = named.first else { throw neverMet(name) }
+        return (NodeID(standInFor: name), peer.address)
+    }
+
+    private func neverMet(_ name: NodeName) -> FlotillaError {
+        FlotillaError(.unreachable, "node \(identity.name) has never heard from a node named \(name)")
     }
 
     // MARK: Asking the members' nodes
 
-    private func begin(_ start: ClusterStart) {
+    private func begin(_ start: ClusterStart, _ mode: ClientRequest.StartCluster.Mode) {
         do {
             let server = try createServer(start.request)
+            setStartMode(mode, of: server)
             if durableStarts[server.uid] == nil { startSucceeded(start.request.cluster, on: identity.id) }
         } catch {
             // No other node was asked yet, so there is nothing to undo.
@@ -179,13 +232,7 @@ extension Kernel {
         logRefusal(of: server, on: peer, reason: refusal.message)
         for member in server.members where member.peer === peer { memberWasRefused(member.uid, of: server, refusal) }
         // The other node knows that the start was given up, so what is left of the cluster here is deleted too.
-        if refusal.code == .deleted { startWasAbandoned(reply.cluster) }
-    }
-
-    /// Another node has given up the start of a cluster. Its member here is deleted, unless a client has asked this
-    /// node for the same start since.
-    func startWasAbandoned(_ cluster: ClusterID) {
-        if starts[cluster] == nil { deleteUnformed(cluster) }
+        if refusal.code == .deleted { startWasGivenUp(reply.cluster, by: peer) }
     }
 
     func startSucceeded(_ cluster: ClusterID, on node: NodeID) {
@@ -196,15 +243,16 @@ extension Kernel {
 
     // MARK: The end of a start
 
-    /// Gives a start up if no majority is possible. Otherwise triggers the first election once all members' nodes have
-    /// answered, or `startGrace` after a majority runs.
+    /// Gives a start up if no majority is possible. Otherwise triggers the first election once all members' nodes that are
+    /// up have answered, or `startGrace` after a majority runs.
     func progress(_ cluster: ClusterID) {
         guard var start = starts[cluster] else { return }
-        if start.isHopeless, !start.isResumed { return abandon(start) }
+        if start.isHopeless, !start.isResumed { return abandon(start, noMajority(for: start)) }
         guard start.hasMajority, start.started.contains(identity.id) else { return }
         if start.majoritySince == nil { start.majoritySince = now }
         let waited = now >= (start.majoritySince ?? now) + configuration.startGrace
-        if !start.isElecting, start.isComplete || waited {
+        let isComplete = start.members.allSatisfy { start.hasAnswered($0.nodeID) || peersByID[$0.nodeID]?.isUp != true }
+        if !start.isElecting, isComplete || waited {
             start.isElecting = true
             starts[cluster] = start
             if let server = serversByCluster[cluster] {
@@ -216,26 +264,29 @@ extension Kernel {
         starts[cluster] = start
     }
 
-    /// Answers the clients that have started a server's cluster, once it has a leader.
+    /// Answers the clients that have started a server's cluster, once it has a leader and a committed entry. Nothing can
+    /// give the start up then.
     func finishStartIfLed(_ server: HostedServer) {
         guard let start = starts[server.creation.clusterID], start.isElecting || start.isResumed,
-            let leader = knownLeader(of: server)
+            server.core.commitIndex > .zero, let leader = knownLeader(of: server)
         else { return }
         starts[server.creation.clusterID] = nil
         server.isStartUnanswered = false
-        let response = ClusterStarted(
+        var response = ClusterStarted(
             cluster: server.creation.clusterID, leader: leader,
             started: start.members.filter { start.started.contains($0.nodeID) }.map(\.id),
             notStarted: start.members.filter { !start.started.contains($0.nodeID) }.map(\.id))
+        response.silent = start.silent
         for ticket in start.tickets { respond(.clusterStarted(response), to: ticket) }
     }
 
     /// Asks nodes again that have not answered, and ends starts whose deadline has passed.
     func checkStarts() {
+        if !waitingStarts.isEmpty { retryWaitingStarts() }
         for cluster in starts.keys.sorted() {
             guard let start = starts[cluster] else { continue }
             if start.deadline <= now {
-                start.hasMajority || start.isResumed ? timeOut(start) : abandon(start)
+                expire(start)
                 continue
             }
             for member in start.members
@@ -246,6 +297,16 @@ extension Kernel {
             }
             progress(cluster)
         }
+    }
+
+    /// Ends a start whose deadline has passed.
+    private func expire(_ start: ClusterStart) {
+        if let server = serversByCluster[start.request.cluster], server.core.term == .zero,
+            let obstacle = server.nameCheck?.obstacle
+        {
+            return abandon(start, obstacle)
+        }
+        start.hasMajority || start.isResumed ? timeOut(start) : abandon(start, noMajority(for: start))
     }
 
     /// Answers that the cluster has no leader yet. The cluster stays, since it may have one at any moment.
@@ -263,19 +324,11 @@ extension Kernel {
         for ticket in start.tickets { respond(.error(error), to: ticket) }
     }
 
-    /// Deletes everything that was started of a cluster that gets no majority.
-    private func abandon(_ start: ClusterStart) {
-        let cluster = start.request.cluster
-        starts[cluster] = nil
-        deleteUnformed(cluster)
-        for member in start.members {
-            if let peer = peersByID[member.nodeID] { send(.deleteServer(cluster), to: peer) }
-        }
+    private func noMajority(for start: ClusterStart) -> FlotillaError {
         let missing = start.members.filter { !start.started.contains($0.nodeID) }.map { member in
             "\(member.id): \(start.refusals[member.nodeID]?.message ?? "no answer")"
         }
-        let error = FlotillaError(
+        return FlotillaError(
             .clusterNotFormed, "no majority of \(start.request.name) started (\(missing.joined(separator: "; ")))")
-        for ticket in start.tickets { respond(.error(error), to: ticket) }
     }
 }

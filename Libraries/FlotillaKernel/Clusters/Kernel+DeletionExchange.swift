@@ -34,10 +34,12 @@ extension Kernel {
 
     /// Tells the other nodes of deletions that they have not confirmed.
     func sendDeletions() {
-        guard deletions.endCount > 0 else { return }
-        for peer in peers where peer.isUp && peer.deletions.answers {
-            sendClusterEnds(of: peer.deletions.takeDue(from: deletions, at: now), to: peer)
-        }
+        for peer in peers where peer.isUp { sendDeletions(to: peer) }
+    }
+
+    func sendDeletions(to peer: Peer) {
+        guard deletions.endCount > 0, peer.deletions.answers else { return }
+        sendClusterEnds(of: peer.deletions.takeDue(from: deletions, at: now), to: peer)
     }
 
     /// Tells another node which of some clusters were deleted as a whole.
@@ -67,15 +69,18 @@ extension Kernel {
         let stoppedServers = Dictionary(
             stopped.isEmpty ? [] : stopped.all.map { ($0.creation.clusterID, $0) },
             uniquingKeysWith: { first, _ in first })
+        forgetNamesakes(ofDeleted: clusters.map(\.cluster))
         var confirmed: [ClusterID] = []
         for end in clusters {
             if let server = serversByCluster[end.cluster] ?? stoppedServers[end.cluster] {
-                // The cluster lives, and the other node need not say this again.
-                if hasContinued(server, since: end) { confirmed.append(end.cluster) }
-                if doubts(server, end, from: peer) { continue }
-                // The other node may be to host a new member. It is asked to start one once its list shows that it has
-                // none. So the cluster is not excluded before that.
-                if hasContinued(server, since: end) { continue }
+                guard mayAccept(end, server) else {
+                    // The other node need not say this again. It may be to host a new member, and is asked to start one
+                    // once its list shows that it has none. So the cluster is not excluded before that.
+                    confirmed.append(end.cluster)
+                    reportRefusedEnd(of: server, from: peer)
+                    continue
+                }
+                endWasHeard(of: end.cluster, by: peer)
                 guard isBelieved(peer, by: server) else { continue }
                 if server.isStopped {
                     if server.core.commitIndex < end.index { delete(server, end) }
@@ -112,46 +117,25 @@ extension Kernel {
         server.core.isRemoved || !server.core.hasBeenMember || isMemberNode(peer, of: server) || isForsaken(server)
     }
 
-    /// How long a cluster has to elect a leader that proves that it lives.
-    private static let timeToProveLife = Duration.seconds(20)
-
-    /// Whether a server needs more time to find out if its cluster has ended.
+    /// Whether an end can only be that of a server's own history.
     ///
-    /// Several members of a cluster may have gone on alone, each without knowing of the others. The end of one's history
-    /// is not that of another's, but they may have had the same terms. So a member of a cluster that has gone on alone
-    /// campaigns in a later term first. If the cluster lives, its new leader proves that. If not, the other node tells
-    /// of the end again, and is believed. While the nodes of too many voters are down, nobody can prove anything.
-    private func doubts(_ server: HostedServer, _ end: PeerMessage.DeletedCluster, from peer: Peer) -> Bool {
-        guard !server.core.isRemoved, server.core.hasBeenMember,
-            server.core.logTerms.lastTerm.rawValue >= RaftServer.termsSkipped,
-            server.core.endIndex != end.index || server.core.logTerms.term(at: end.index) != end.term
-        else { return false }
-        if !server.isStopped {
-            var actions = takeScratch()
-            server.core.campaign(after: end.term, now: now, actions: &actions)
-            perform(&actions, for: server)
-            markDirty(server)
-        }
-        guard !hasContinued(server, since: end) else { return false }
-        guard hasMajorityUp(server) else {
-            server.doubtedEnd = nil
-            return true
-        }
-        // A voter that is stopped keeps a leader from being elected, too. A node that is only to get a member may have
-        // hosted the rival. If this cluster has ended, the nodes of its voters say so as well.
-        guard server.core.configuration.voters.contains(where: { $0.nodeID == peer.id }) else { return true }
-        if server.isStopped { return false }
-        // An end in a later term takes another election.
-        let known = server.doubtedEnd.flatMap { $0.term >= end.term ? $0 : nil }
-        let doubted = known ?? (term: end.term, since: now)
-        server.doubtedEnd = doubted
-        return server.core.leader != nil || now < doubted.since + Self.timeToProveLife
+    /// A shrink keeps the cluster's identity. So the members that were left behind, or another survivor, may end a history
+    /// that this server has left. After a shrink, and as an only voter, a member therefore accepts only an end that is in its
+    /// own log. A server that was removed, or has not joined yet, has nothing to lose.
+    private func mayAccept(_ end: PeerMessage.DeletedCluster, _ server: HostedServer) -> Bool {
+        let core = server.core
+        if core.endIndex == end.index, core.logTerms.term(at: end.index) == end.term { return true }
+        // Shrinks of release 0.1 skipped no terms.
+        guard core.logTerms.term(at: core.commitIndex) ?? .zero <= end.term else { return false }
+        if core.isRemoved { return true }
+        guard core.hasBeenMember else { return core.term.rawValue < end.term.rawValue + RaftServer.termsSkipped / 2 }
+        return core.lastTerm.rawValue < RaftServer.termsSkipped && core.configuration.voters.map(\.uid) != [server.uid]
     }
 
-    /// Whether the nodes of a majority of the voters are up.
-    private func hasMajorityUp(_ server: HostedServer) -> Bool {
-        let voters = server.core.configuration.voters
-        return 2 * voters.count { $0.nodeID == identity.id || peersByID[$0.nodeID]?.isUp == true } > voters.count
+    private func reportRefusedEnd(of server: HostedServer, from peer: Peer) {
+        guard !server.hasRefusedEnd else { return }
+        server.hasRefusedEnd = true
+        output.events.append(.endRefused(server.creation.id, toldBy: peer.name))
     }
 
     /// Whether a server has other members and the nodes of all of them are down.
@@ -159,22 +143,6 @@ extension Kernel {
         let others = server.core.configuration.members.filter { $0.uid != server.uid }
         return server.core.leader == nil && !others.isEmpty
             && !others.contains { peersByID[$0.nodeID]?.isUp == true }
-    }
-
-    /// Whether a server's cluster lives although it is said to have ended: one member has gone on alone since then.
-    ///
-    /// Going on alone skips many terms, and entries of later terms than the end's are committed. Uncommitted ones prove
-    /// nothing: a leader that led for a moment before the end was committed may have left them.
-    private func hasContinued(_ server: HostedServer, since end: PeerMessage.DeletedCluster) -> Bool {
-        guard server.core.endIndex != end.index else { return false }
-        // Nobody can end a cluster without its only voter. So it was the cluster of another member that has gone on alone.
-        let voters = server.core.configuration.voters
-        if voters.count == 1, voters[0].uid == server.uid { return true }
-        let committed = server.core.logTerms.term(at: server.core.commitIndex) ?? .zero
-        // After a restart a server may not know yet what is committed, so a gap between terms counts too. A member that
-        // has not joined yet has only its leader's term.
-        let latest = server.core.hasBeenMember ? server.core.logTerms.lastTerm : server.core.term
-        return committed > end.term || latest.rawValue >= end.term.rawValue + RaftServer.termsSkipped / 2
     }
 
     /// Whether a node hosts another member of a server's cluster, as far as the server knows.
@@ -188,7 +156,7 @@ extension Kernel {
     /// Forgets deletions that all nodes have confirmed, here and in the write-ahead log.
     func forgetDeletions() {
         retryRemovals()
-        let progress = peers.filter { $0.id != nil }.map(\.deletions)
+        let progress = peers.filter { $0.id?.isStandIn == false }.map(\.deletions)
         let heard = progress.map(\.heard).min() ?? deletions.nextNumber
         let told = progress.map(\.next).min() ?? deletions.nextNumber
         let dropped = deletions.advance(to: now, heard: heard, told: told) { cluster in
@@ -222,8 +190,10 @@ extension Kernel {
         }
         guard !hasSaidManyDeletions else { return }
         hasSaidManyDeletions = true
-        let nodes = peers.filter { $0.id != nil && $0.deletions.heard == heard && !($0.isUp && $0.deletions.answers) }
-            .map(\.name).sorted()
+        let nodes = peers.filter {
+            $0.id?.isStandIn == false && $0.deletions.heard == heard && !($0.isUp && $0.deletions.answers)
+        }
+        .map(\.name).sorted()
         output.events.append(.manyDeletions(deletions.endCount, limit: limit, unheardBy: nodes))
     }
 

@@ -61,6 +61,8 @@ extension Kernel {
             }
             replyToStart(cluster, refusal: nil, to: peer, correlation: ticket.correlation)
         }
+        // It may be waiting at the gate for this.
+        markDirty(server)
         startSucceeded(cluster, on: identity.id)
         progress(cluster)
     }

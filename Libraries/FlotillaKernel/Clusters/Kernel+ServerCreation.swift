@@ -52,6 +52,11 @@ extension Kernel {
                 .unknownServer, "server \(member.uid) was deleted on node \(identity.name), or is lost there")
         }
         try check(member, of: request)
+        if let refusal = refusalOfMembers(on: identity.id, named: identity.name)
+            ?? refusal(ofLevel: request.initial.formatLevel, on: identity.id, named: identity.name)
+        {
+            throw refusal
+        }
         return try make(member, of: request, insteadOf: existing)
     }
 
@@ -108,7 +113,11 @@ extension Kernel {
             machine: request.machine, machineConfiguration: request.machineConfiguration, initial: request.initial,
             createdAt: wallClock)
         let machine = try makeMachine(for: creation)
-        if let old { delete(old) }
+        if let old {
+            if old.divergence != nil { replacedClusters.insert(request.cluster) }
+            delete(old)
+        }
+        updateOwnRow { $0.isUsed = true }
         deleteLostServers(of: request.cluster)
         let server = host(
             creation, machine: machine, state: .fresh(request.initial), table: MemoryTable(),

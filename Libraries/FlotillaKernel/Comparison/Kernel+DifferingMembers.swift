@@ -18,8 +18,6 @@ struct Divergence {
     var failure: MachineFailure
     /// When it halts at the latest, even if it still leads; `nil` once it has halted.
     var haltsBy: Instant?
-    /// When it next asks its leader to replace it; `nil` if it doesn't ask.
-    var asksAt: Instant?
 }
 
 /// Servers that differ from a majority. Their state is wrong for good, and so may be each of their snapshots. Only a
@@ -40,12 +38,12 @@ extension Kernel {
             failure: MachineFailure(index: server.applied.next, message: message), haltsBy: now + timeout + timeout)
         trackTimeouts(of: server)
         // With a handover, clients hardly notice that the leader halts.
-        let successor = server.core.peerOverview.filter { $0.isVoter && $0.isUp && majority.contains($0.uid) }
-            .max { $0.match < $1.match }
+        let agreeing = server.core.peerOverview.filter { $0.isVoter && $0.isUp && majority.contains($0.uid) }
+        let successor = successor(among: agreeing, of: server)
         guard server.core.role == .leader, let successor else { return haltDiffering(server) }
         // Another transfer may be under way already, and is as good.
         guard server.core.transferTarget == nil else { return }
-        step(server, .transferLeadership(to: successor.uid, giveUpAt: now + timeout))
+        step(server, .transferLeadership(to: successor, giveUpAt: now + timeout))
     }
 
     private func mustHalt(_ server: HostedServer) -> Bool {
@@ -59,51 +57,17 @@ extension Kernel {
     private func haltDiffering(_ server: HostedServer) {
         guard let divergence = server.divergence else { return }
         server.divergence?.haltsBy = nil
-        // The second time, a new server here would be no better: the node's memory may be broken.
-        if !replacedClusters.contains(server.creation.clusterID) { server.divergence?.asksAt = now }
         if server.failure == nil { halt(server, divergence.failure, isLocal: true) }
+        // The second time, a new server here would be no better: the node's memory may be broken.
+        guard !replacedClusters.contains(server.creation.clusterID) else { return }
+        requestReplacement(of: server, because: divergence.failure.message)
     }
 
-    /// Halts servers that no longer lead, and asks the leaders of halted ones to replace them.
+    /// Halts servers that differ and no longer lead, or have led for too long.
     func checkDivergences() {
         for server in trackedServers where !server.isDeleted {
-            guard let divergence = server.divergence else { continue }
-            if let limit = divergence.haltsBy {
-                if server.core.role != .leader || limit <= now { haltDiffering(server) }
-            } else if let time = divergence.asksAt, time <= now {
-                server.divergence?.asksAt = now + .seconds(1)
-                send(isGranted: false, from: server, to: server.core.leader)
-            }
-        }
-    }
-
-    // MARK: Replacement
-
-    /// Asks a leader for a replacement, or grants one as a leader. Nodes of earlier releases, which have no `program`,
-    /// don't know the message.
-    private func send(isGranted: Bool, from server: HostedServer, to member: ServerUID?) {
-        guard let member, let peer = server.members.first(where: { $0.uid == member })?.peer, peer.program != nil else {
-            return
-        }
-        let address = ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: member)
-        send(.replacement(Replacement(address: address, isGranted: isGranted)), to: peer)
-    }
-
-    /// A member asks this node's leader to replace it, or a leader lets this node's server go.
-    func receive(_ replacement: Replacement, from peer: Peer) {
-        let address = replacement.address
-        guard peer.isUp, let server = serversByUID[address.target], server.creation.clusterID == address.cluster,
-            let member = server.core.configuration.member(address.sender), member.nodeID == peer.id
-        else { return }
-        if replacement.isGranted {
-            guard server.divergence?.asksAt != nil, server.core.leader == member.uid, let failure = server.failure
-            else {
-                return
-            }
-            replacedClusters.insert(server.creation.clusterID)
-            quarantine(server, because: failure.message)
-        } else if server.core.role == .leader, mayReplace(member, in: server) {
-            send(isGranted: true, from: server, to: member.uid)
+            guard let limit = server.divergence?.haltsBy else { continue }
+            if server.core.role != .leader || limit <= now { haltDiffering(server) }
         }
     }
 }

@@ -27,7 +27,7 @@ extension Kernel {
             return link
         }
         let link = links.add(.unidentified(dialled: peer), caller, now: now)
-        let hello = Hello(role: .peer(identity, .log, start))
+        let hello = Hello(role: .peer(identity, .log, start), features: Hello.fleetFeature)
         link.write { $0.writeFrame(.hello) { hello.encode(into: &$0) } }
         markDirty(link)
         return link
@@ -55,7 +55,7 @@ extension Kernel {
     public func receive(_ buffer: inout ByteBuffer, on id: LinkID) throws(WireError) {
         guard let link = links[id] else { return buffer.clear() }
         while true {
-            let limit = link.isUnidentified ? Limits.frameBytesBeforeHello : Limits.frameBytes
+            let limit = link.isUnidentified && link.greeting == nil ? Limits.frameBytesBeforeHello : Limits.frameBytes
             let header = try frameHeader(of: buffer, limit: limit)
             guard let header, buffer.readableBytes >= header.frameLength else { return }
             guard
@@ -105,10 +105,14 @@ extension Kernel {
         _ header: FrameHeader, _ body: ByteBuffer, on link: Link, dialled: Peer?
     ) throws(WireError) {
         var reader = WireReader(body)
-        if dialled != nil, header.type == FrameType.error.rawValue {
+        if dialled != nil || link.greeting != nil, header.type == FrameType.error.rawValue {
             let error = try FlotillaError(from: &reader)
             return refuseConnection(
                 link, FlotillaError(.refused, "refused by the other side: \(error)"), sendsError: false)
+        }
+        guard !isForgotten else { return refuseConnection(link, refusalWhenForgotten, sendsError: true) }
+        if let greeting = link.greeting {
+            return try receiveIntroduction(header, body, greeting, on: link, dialled: dialled)
         }
         guard header.type == (dialled == nil ? FrameType.hello : FrameType.welcome).rawValue else {
             throw WireError(.malformed, "frame of type \(header.type) before hello")
@@ -125,16 +129,20 @@ extension Kernel {
             link.role = clientRole(of: link)
             welcome(link, .server(identity), correlation: header.correlation)
         case .peer(let node, .log, let start):
-            if let refusal = refusal(of: node, start) { return refuseConnection(link, refusal, sendsError: true) }
+            let hasRoster = hello.features & Hello.fleetFeature != 0
+            if let refusal = refusal(of: node, start) ?? (hasRoster ? nil : refusal(ofForgotten: node)) {
+                return refuseConnection(link, refusal, sendsError: true)
+            }
             if dialled == nil { welcome(link, .peer(identity, .log, self.start), correlation: header.correlation) }
-            finishHandshake(with: node, start, on: link, dialled: dialled)
+            guard !hasRoster else { return introduce(on: link, to: node, start, dialled: dialled) }
+            finishHandshake(with: node, start, willingness: nil, on: link, dialled: dialled)
         case .peer(_, .bulk, _), .client, .server:
             refuseConnection(link, FlotillaError(.unsupported, "connection role not supported"), sendsError: true)
         }
     }
 
     private func welcome(_ link: Link, _ role: Hello.Role, correlation: UInt64) {
-        let hello = Hello(role: role)
+        let hello = Hello(role: role, features: Hello.fleetFeature)
         link.write { $0.writeFrame(.welcome, correlation: correlation) { hello.encode(into: &$0) } }
         markDirty(link)
     }
@@ -158,7 +166,8 @@ extension Kernel {
         case .commands: try receiveCommands(body, on: link)
         case .queries: try receiveQueries(body, on: link)
         case .startCluster, .transferLeadership, .triggerElection, .changeMembers, .deleteCluster, .controlServer,
-            .startSingleServer, .restoreServer, .meetNode, .forgetNode, .approveVersions, .rebuildNode:
+            .startSingleServer, .restoreServer, .meetNode, .forgetNode, .approveVersions, .rebuildNode, .markNode,
+            .drainNode, .controlServerByUID, .approveFormatLevel:
             guard let request = try request(type, header, body, on: link) else { return }
             output.events.append(.changeRequested(link.caller, type, of: cluster(of: request.place)))
             receive(request, correlation: header.correlation, on: link)
@@ -219,11 +228,14 @@ extension Kernel {
         case .goodbye: receiveGoodbye(from: peer)
         case .startServer(let request): start(request, for: peer, correlation: correlation)
         case .startServerReply(let reply): receiveStartReply(reply, from: peer)
-        case .deleteServer(let cluster): startWasAbandoned(cluster)
+        case .deleteServer(let cluster): startWasGivenUp(cluster, by: peer)
         case .unknownServer(let uid, let cluster): memberIsMissing(uid, of: cluster, on: peer)
         case .clustersDeleted(let clusters): receiveClusterEnds(clusters, from: peer)
         case .deletionsHeard(let clusters):
-            for cluster in clusters { peer.deletions.acknowledge(cluster) }
+            for cluster in clusters {
+                peer.deletions.acknowledge(cluster)
+                endWasHeard(of: cluster, by: peer)
+            }
         case .addresses(let places): receiveAddresses(places)
         case .emptyNodes(let names): peer.emptyNodes = names
         case .machines(let machines, let approved):
@@ -239,6 +251,11 @@ extension Kernel {
         case .entriesReply(let reply): receive(reply, from: peer)
         case .memberDigest(let digest): receive(digest, from: peer)
         case .replacement(let replacement): receive(replacement, from: peer)
+        case .progressQuery(let address): answerProgressQuery(address, from: peer)
+        case .progressReport(let report): receive(report, from: peer)
+        case .roster(let update): receive(update, from: peer)
+        case .whoHas(let questions): answer(questions, correlation: correlation, from: peer, on: link)
+        case .nameHolders(let holders): receive(holders: holders, of: correlation, from: peer)
         }
     }
 

@@ -21,7 +21,7 @@ public struct LinkID: Hashable, Sendable {
 public final class Link {
     /// What is at the other end.
     enum Role {
-        /// No hello has come yet. `dialled` is the node that this one has tried to reach; `nil` where the other side
+        /// The handshake is not over yet. `dialled` is the node that this one has tried to reach; `nil` where the other side
         /// has connected.
         case unidentified(dialled: Peer?)
         case peer(Peer)
@@ -33,9 +33,17 @@ public final class Link {
         case refused
     }
 
+    /// The hello of a node whose roster has not come yet, and what this node has sent with its own.
+    struct Greeting {
+        var node: Hello.Node
+        var start: Hello.Start
+        var introduction: PeerMessage.Introduction
+    }
+
     /// Identifies the connection.
     public let id: LinkID
     var role: Role
+    var greeting: Greeting?
     /// Who is at the other end, and at which address.
     let caller: Caller
     /// When the connection was opened.

@@ -109,6 +109,8 @@ extension Kernel {
         server.noteSender(address.sender, on: peer)
         markMemberUp(address.sender, of: server, on: peer)
         guard case .appendEntries(let append) = message else {
+            // A member helps with the first election only once it holds its cluster's name on disk.
+            if case .voteRequest = message, durableStarts[server.uid] != nil { return }
             let event = Event.message(message, from: address.sender)
             if case .appendReply = message { acknowledge(event, by: server) } else { step(server, event) }
             return

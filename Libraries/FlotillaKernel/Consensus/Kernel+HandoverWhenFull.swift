@@ -65,9 +65,9 @@ extension Kernel {
         // minute at most. This node may have room again sooner.
         let steady = able.filter { !wasFull($0.uid, of: server) }
         let targets = steady.isEmpty && duration >= Self.delayForUnsteady ? able : steady
-        guard let target = targets.max(by: { $0.match < $1.match }) else { return }
-        server.nodeHandover = NodeHandover(term: server.core.term, target: target.uid, at: now)
-        step(server, .transferLeadership(to: target.uid, giveUpAt: now + configuration.raft.electionTimeout))
+        guard let target = successor(among: targets, of: server) else { return }
+        server.nodeHandover = NodeHandover(term: server.core.term, target: target, at: now)
+        step(server, .transferLeadership(to: target, giveUpAt: now + configuration.raft.electionTimeout))
     }
 
     /// A leader that is still in the term of its last attempt has not handed over. So it may try again much sooner.

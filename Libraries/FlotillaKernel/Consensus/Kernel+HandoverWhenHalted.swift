@@ -29,12 +29,12 @@ extension Kernel {
             attempt.isExhausted = !isCatchingUp
             attempt.matched = matched
         }
-        let successor = others.filter { !attempt.asked.contains($0.uid) }.max { $0.match < $1.match }
+        let successor = successor(among: others.filter { !attempt.asked.contains($0.uid) }, of: server)
         attempt.lastAskedAt = now
-        if let successor { attempt.asked.append(successor.uid) }
+        if let successor { attempt.asked.append(successor) }
         server.handoverAttempts = attempt
         guard let successor else { return }
-        step(server, .transferLeadership(to: successor.uid, giveUpAt: now + configuration.raft.electionTimeout))
+        step(server, .transferLeadership(to: successor, giveUpAt: now + configuration.raft.electionTimeout))
     }
 
     /// Whether a member has asked for a snapshot, and may be making its machine from it.

@@ -40,7 +40,7 @@ extension Kernel {
         _ configuration: ClusterConfiguration, at index: LogIndex, for server: HostedServer
     ) {
         var body = ByteBuffer()
-        configuration.encode(into: &body)
+        configuration.encodeWhole(into: &body)
         append(.configuration, body: body, at: index, for: server)
         refreshMembers(of: server)
     }

@@ -70,7 +70,7 @@ struct ReceivedEntries {
                 throw WireError(.truncated, "configuration at \(index)")
             }
             var reader = WireReader(body)
-            configurations.append((index, try ClusterConfiguration(from: &reader)))
+            configurations.append((index, try ClusterConfiguration(whole: &reader)))
         }
     }
 

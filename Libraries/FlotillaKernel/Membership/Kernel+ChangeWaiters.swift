@@ -68,7 +68,9 @@ extension Kernel {
         }
         let isUndone = waiter.isNew && (try? self.change(.remove(member.uid), by: server)) != nil
         let rest = isUndone ? "it is removed again" : "it has no vote, and can be removed"
-        return .error(FlotillaError(refusal.code, "\(member.id) is refused by its node, \(rest): \(refusal.message)"))
+        // A client would take the node's reason for the leader's, and ask again.
+        let code = [.unknownServer, .busy, .unreachable].contains(refusal.code) ? .refused : refusal.code
+        return .error(FlotillaError(code, "\(member.id) is refused by its node, \(rest): \(refusal.message)"))
     }
 
     /// A member's node refuses to host it.

@@ -16,26 +16,45 @@ struct EmptyNode {
 /// Nodes that came back with an empty data directory.
 ///
 /// Either the disk is gone, or nobody has mounted it. The second often happens to several nodes at once, and then the
-/// unmounted disks have the only copies. So the members of an empty node are replaced only after `rebuildAfter`, or
-/// when an operator says that the disk is gone. While another node is empty too, only the operator counts. Each cluster
-/// gets back one member at a time.
+/// unmounted disks have the only copies. So the old identity is marked replaced only after `rebuildAfter`, or when an
+/// operator says that the disk is gone. While another node is empty too, only the operator counts. Each leader that meets
+/// the successor of a replaced node gets its members back, one at a time.
 extension Kernel {
-    /// Finds out on which empty nodes members are to be replaced.
+    /// Marks old identities as replaced once their time is over, and finds out on which nodes members are to be replaced.
     func checkEmptyNodes() {
+        noteEmptySuccessors()
         let found = findEmptyNodes()
         for node in found where node.old.missedSince == nil { node.old.missedSince = now }
         // This includes nodes that are down at the moment, perhaps for somebody to mount the right disk.
-        let missed = peers.filter { !$0.isUp && $0.missedSince != nil && $0.hasServers }
-        let names = reportEmptyNodes(missed)
+        let missed = peers.filter { !$0.isUp && $0.missedSince != nil && $0.id?.isStandIn == false }
+        let names = reportEmptyNodes(missed.filter(\.hasServers))
         // People mount disks one after the other, so the time starts again until only one node is empty.
         if names.count > 1 { for peer in missed { peer.missedSince = now } }
+        for node in found where isGone(node, amongEmpty: names) {
+            if let row = node.old.id.flatMap({ roster[$0] }) { setMark(.replaced, of: row) }
+        }
         for peer in peers { peer.isToBeReached = false }
-        nodesToRebuild = found.filter { mayRebuild($0, isOnlyOne: names.count == 1) }
+        let replaced = found.filter { $0.old.hasServers && mark(of: $0.old.id) == .replaced }
+        // Other members must be able to connect to the node. That it connects to them is not enough.
+        for node in replaced { node.new.isToBeReached = !node.new.wasReached }
+        nodesToRebuild = replaced.filter(\.new.wasReached)
     }
 
+    /// The nodes that are down and may matter, while another one of their name is up.
     func findEmptyNodes() -> [EmptyNode] {
-        peers.filter { !$0.isUp && $0.id != nil && $0.hasServers }.compactMap { old in
+        peers.filter { !$0.isUp && $0.id != nil && ($0.hasServers || mark(of: $0.id).mayHaveServers) }.compactMap {
+            old in
             peers.first { $0 !== old && $0.name == old.name && $0.isUp }.map { EmptyNode(old: old, new: $0) }
+        }
+    }
+
+    /// Notes the nodes whose name another one has that has never had a server. Only that is a node which came back empty: a
+    /// used namesake may be of another fleet.
+    func noteEmptySuccessors() {
+        let unused = Dictionary(
+            grouping: roster.nodes.filter { !$0.isUsed && $0.zone != nil && $0.mark == .active }, by: \.name)
+        for peer in peers where !peer.isUp && unused[peer.name]?.contains(where: { $0.id != peer.id }) == true {
+            peer.hasEmptySuccessor = true
         }
     }
 
@@ -43,7 +62,7 @@ extension Kernel {
 
     /// Tells the other nodes which nodes are empty as seen from here, and logs all that any node has reported.
     ///
-    /// - Returns: the names that were reported by any node; none if this node sees no empty node itself.
+    /// - Returns: the names that were reported by any node.
     private func reportEmptyNodes(_ missed: [Peer]) -> [NodeName] {
         let own = Set(missed.map(\.name)).sorted()
         if own != emptyNodes {
@@ -51,13 +70,14 @@ extension Kernel {
             for peer in peers where peer.isUp { sendEmptyNodes(to: peer) }
         }
         // Other nodes may miss members of clusters that have none here.
-        let all = own.isEmpty ? [] : Set(own + peers.filter(\.isUp).flatMap(\.emptyNodes)).sorted()
+        let reported = Set(own + peers.filter(\.isUp).flatMap(\.emptyNodes)).sorted()
+        let all = own.isEmpty ? [] : reported
         if all != loggedEmptyNodes {
             loggedEmptyNodes = all
             let missing = missed.reduce(0) { $0 + $1.allSharedServers.count }
             output.events.append(.nodesAreEmpty(all, members: missing, patience: configuration.rebuildAfter))
         }
-        return all
+        return reported
     }
 
     /// Tells another node which nodes are empty as seen from here. The list is cut at `Limits.nodesPerPage`: with so
@@ -68,34 +88,29 @@ extension Kernel {
 
     // MARK: Replacement
 
-    private func mayRebuild(_ node: EmptyNode, isOnlyOne: Bool) -> Bool {
-        let hasWaited =
-            if let since = node.old.missedSince, let patience = configuration.rebuildAfter {
-                now >= since + patience
-            } else {
-                false
-            }
-        guard node.old.isGoneForGood || isOnlyOne && hasWaited else { return false }
-        // Other members must be able to connect to the node. That it connects to them is not enough.
-        node.new.isToBeReached = !node.new.wasReached
-        return node.new.wasReached
+    /// Whether the time is over in which the old disk of an empty node is waited for.
+    ///
+    /// - Parameter names: the empty nodes on which any node misses members.
+    private func isGone(_ node: EmptyNode, amongEmpty names: [NodeName]) -> Bool {
+        guard mark(of: node.old.id).mayHaveServers, node.old.hasEmptySuccessor, let since = node.old.missedSince,
+            let patience = configuration.rebuildAfter, now >= since + patience
+        else { return false }
+        // Where members are missing, the nodes that miss them decide.
+        guard node.old.hasServers else { return names.isEmpty }
+        return names.count == 1 && node.old.allSharedServers.allSatisfy { isMissedByOthers(node, of: $0) }
     }
 
     /// Replaces a member of a leader's cluster on each node to rebuild. Called once a second for each server, a few
     /// servers at a time, since thousands of membership changes in one turn would hold up all other work.
     func rebuildMembers(of server: HostedServer) {
         guard server.core.role == .leader else { return }
-        for node in nodesToRebuild where !node.old.isUp && node.new.isUp { rebuildMember(of: server, on: node) }
+        for node in nodesToRebuild where !node.old.isUp && node.new.isUp && mark(of: node.old.id) == .replaced {
+            rebuildMember(of: server, on: node)
+        }
     }
 
     private func rebuildMember(of server: HostedServer, on node: EmptyNode) {
-        let isCatchingUp = server.core.configuration.members.contains { member in
-            guard !member.isVoter, member.role != .nonVoter, let peer = peersByID[member.nodeID] else { return false }
-            // A member that its node refuses to host never catches up.
-            return peer.isUp && server.loggedRefusals[peer.name] == nil
-        }
-        guard !isCatchingUp, server.core.membershipRefusal == nil,
-            node.old.isGoneForGood || isMissedByOthers(node, of: server),
+        guard !hasMemberCatchingUp(in: server), server.core.membershipRefusal == nil,
             let old = server.core.configuration.members.first(where: { $0.nodeID == node.old.id })
         else { return }
         // The node would refuse the new member, and the old one would have lost its vote for nothing.
@@ -119,9 +134,14 @@ extension Kernel {
 
     /// An operator says that the disk is gone which an empty node had before, so that its members are replaced at once.
     func rebuild(_ name: NodeName) -> ClientResponse {
-        let found = findEmptyNodes().filter { $0.new.name == name }
-        for node in found { node.old.isGoneForGood = true }
-        guard found.isEmpty else { return .done }
+        let old = roster.nodes.filter { row in
+            guard row.name == name, row.id != identity.id, peersByID[row.id]?.isUp != true else { return false }
+            return row.mark.mayHaveServers || row.mark == .replaced && !row.id.isStandIn
+        }
+        if isUp(name), !old.isEmpty {
+            for row in old { setMark(.replaced, of: row) }
+            return .done
+        }
         return .error(
             FlotillaError(
                 .invalidArgument,

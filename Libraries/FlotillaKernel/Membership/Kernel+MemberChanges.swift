@@ -126,14 +126,17 @@ extension Kernel {
 
     /// Whether a cluster can do without one of its voters. The first call begins a probe and returns `false`; the
     /// caller asks again.
-    func canDoWithout(_ voter: Member, in server: HostedServer) -> Bool {
+    ///
+    /// - Parameter successor: a member that must have written the probe.
+    func canDoWithout(_ voter: Member, in server: HostedServer, with successor: ServerUID?) -> Bool {
         guard let probe = server.replacementProbe, probe.term == server.core.term,
             now < probe.askedAt + Self.patience
         else {
             server.replacementProbe = appendProbe(to: server)
             return false
         }
-        guard isMinority(votersLacking(probe, of: server, besides: voter), of: server, besides: voter) else {
+        let lacking = votersLacking(probe, of: server, besides: voter)
+        guard isMinority(lacking, of: server, besides: voter), !lacking.contains(where: { $0.uid == successor }) else {
             return false
         }
         server.replacementProbe = nil
@@ -148,6 +151,7 @@ extension Kernel {
             switch change {
             case .remove(let id): voter.id == id
             case .add(let node, let role): voter.id.node == node && role != .voter
+            case .move: false
             }
         }
     }

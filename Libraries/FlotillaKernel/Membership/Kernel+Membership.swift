@@ -57,6 +57,7 @@ extension Kernel {
         try checkCode(of: node, peersByID[nodeID], for: leader)
         let id = ServerID(cluster: leader.creation.clusterName, node: node)
         let known = leader.core.configuration.members.first { $0.id == id && $0.nodeID == nodeID }
+        if known == nil, let refusal = refusalOfMember(of: leader, on: nodeID, named: node) { throw refusal }
         guard role != .voter || nodeID == identity.id || peersByID[nodeID]?.isUp == true else {
             throw FlotillaError(.unreachable, "node \(node) is not connected, so no voter is added there")
         }
@@ -75,8 +76,14 @@ extension Kernel {
         return (member.uid, index)
     }
 
+    /// Why a node may get no new member of a leader's cluster, as the roster has it; `nil` if it may.
+    func refusalOfMember(of leader: HostedServer, on node: NodeID, named name: NodeName) -> FlotillaError? {
+        refusalOfMembers(on: node, named: name)
+            ?? refusal(ofLevel: leader.core.configuration.formatLevel, on: node, named: name)
+    }
+
     /// Throws if a node's code can't run the version of the machine that a cluster runs. A member there would halt at once.
-    private func checkCode(of node: NodeName, _ peer: Peer?, for leader: HostedServer) throws(FlotillaError) {
+    func checkCode(of node: NodeName, _ peer: Peer?, for leader: HostedServer) throws(FlotillaError) {
         let machine = leader.creation.machine
         guard let peer, peer.isUp, let highest = peer.machines[machine]?.upperBound, highest < leader.machineVersion
         else { return }
@@ -182,7 +189,7 @@ extension Kernel {
 
     /// Throws if a server can't change the members now. Called before the checks of the change itself, whose errors
     /// only a leader should give.
-    private func checkPermission(_ server: HostedServer) throws(FlotillaError) {
+    func checkPermission(_ server: HostedServer) throws(FlotillaError) {
         if let refusal = server.core.membershipRefusal { throw error(for: refusal, by: server) }
     }
 
@@ -199,6 +206,7 @@ extension Kernel {
                 switch change {
                 case .add(let node, let role): try addMember(on: node, role: role, by: server)
                 case .remove(let id): try removeMember(id, by: server)
+                case .move(let uid, let node): try moveMember(uid, to: node, by: server)
                 }
             let changed = MemberChanged(
                 member: member, index: index, term: server.core.term, leader: server.creation.id)

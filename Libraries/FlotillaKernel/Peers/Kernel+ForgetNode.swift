@@ -20,7 +20,7 @@ extension Kernel {
 
     /// The identities under which a node is known here and not up.
     func identitiesToForget(of name: NodeName) -> ClientResponse {
-        let known = peers.filter { $0.name == name && $0.id != nil }
+        let known = peers.filter { $0.name == name && $0.id?.isStandIn == false }
         let gone = known.filter { !$0.isUp }.compactMap(\.id)
         guard gone.isEmpty else { return .identities(gone) }
         let isUp = name == identity.name || !known.isEmpty
@@ -35,7 +35,10 @@ extension Kernel {
     func forgetNode(_ name: NodeName, _ nodes: [NodeID], isTrial: Bool, _ ticket: RequestTicket) {
         if let refusal = refusalToForget(name, nodes) { return respond(.error(refusal), to: ticket) }
         guard !isTrial else { return respond(.done, to: ticket) }
-        for id in Set(nodes).subtracting(forgottenNodes).sorted() { forget(name, id) }
+        for id in nodes.sorted() {
+            // The address of a node that was never met here is not needed any more.
+            setMark(.forgotten, of: roster[id] ?? Roster.Node(id: id, name: name, address: identity.address))
+        }
         // An earlier request may have forgotten them, and the record may not be durable yet.
         guard lastForgetRecord > disk.settled else { return respond(.done, to: ticket) }
         forgetNodeWaiters.append(ForgetNodeWaiter(record: lastForgetRecord, ticket: ticket))
@@ -62,11 +65,14 @@ extension Kernel {
         )
     }
 
-    private func forget(_ name: NodeName, _ id: NodeID) {
-        forgottenNodes.insert(id)
-        output.records.append(.peer(KnownPeer(forgotten: id, name: name)))
+    /// Drops a node that the roster has as forgotten by now. The write-ahead log gets a record too, which earlier releases
+    /// read.
+    func forget(_ node: Roster.Node) {
+        output.records.append(.peer(KnownPeer(forgotten: node.id, name: node.name)))
         lastForgetRecord = disk.submitted + UInt64(output.records.count)
-        guard let peer = peersByID.removeValue(forKey: id) else { return }
+        guard let peer = peersByID.removeValue(forKey: node.id) else { return }
+        // If it is connected, it learns so at once.
+        send(Roster([node]), to: peer)
         if let link = peer.link { drop(link, of: peer, reason: "it was forgotten") }
         for case let server? in servers {
             server.members.removeAll { $0.peer === peer }

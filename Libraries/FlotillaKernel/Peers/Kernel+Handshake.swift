@@ -41,17 +41,25 @@ extension Kernel {
     /// forgotten ones.
     func peer(hosting member: Member) -> Peer? {
         // The first configuration of a cluster may name nodes that were forgotten since.
-        if member.nodeID == identity.id || forgottenNodes.contains(member.nodeID) { return nil }
         if let peer = peersByID[member.nodeID] { return peer }
+        if member.nodeID == identity.id || mark(of: member.nodeID) == .forgotten { return nil }
+        noteNode(of: member)
+        return findOrAddPeer(member.nodeID, named: member.id.node, at: member.address)
+    }
+
+    /// The node with an identity: a known one, or one that was known by name only, or a new one.
+    func findOrAddPeer(_ id: NodeID, named name: NodeName, at address: NodeAddress) -> Peer {
+        if let peer = peersByID[id] { return peer }
         let peer: Peer
-        if let named = peers.first(where: { $0.name == member.id.node && $0.id == nil }) {
+        if let named = peers.first(where: { $0.name == name && $0.id == nil }) {
             peer = named
+            if peer.address != address { (peer.seedAddress, peer.address) = (peer.address, address) }
         } else {
-            peer = Peer(name: member.id.node, address: member.address, configuration: configuration, now: now)
+            peer = Peer(name: name, address: address, configuration: configuration, now: now)
             peers.append(peer)
         }
-        peer.id = member.nodeID
-        peersByID[member.nodeID] = peer
+        peer.id = id
+        peersByID[id] = peer
         return peer
     }
 
@@ -63,13 +71,10 @@ extension Kernel {
         if node.name == identity.name {
             return FlotillaError(.refused, "another node is named \(identity.name) too: \(node.id) at \(node.address)")
         }
-        guard !forgottenNodes.contains(node.id) else {
-            return FlotillaError(
-                .refused,
-                "the fleet has forgotten the node that this data directory belongs to (flotilla node forget): start "
-                    + "\(node.name) with an empty one")
+        guard let known = peersByID[node.id] else {
+            guard roster[node.id] == nil, roster.nodes.count >= Limits.rosterNodes else { return nil }
+            return FlotillaError(.refused, "a fleet can have had \(Limits.rosterNodes) data directories at most")
         }
-        guard let known = peersByID[node.id] else { return nil }
         guard node.name == known.name else {
             return FlotillaError(
                 .refused, "node \(node.name) has the identity \(node.id), which belongs to node \(known.name)")
@@ -92,8 +97,15 @@ extension Kernel {
     }
 
     /// Both sides have sent a hello and accept each other. Uses the connection, or closes it if another one is in use.
-    func finishHandshake(with node: Hello.Node, _ start: Hello.Start, on link: Link, dialled: Peer?) {
-        let peer = identifyPeer(node, dialled: dialled)
+    ///
+    /// - Parameter willingness: as the node has said it with its roster; `nil` for a node of an earlier release.
+    func finishHandshake(
+        with node: Hello.Node, _ start: Hello.Start, willingness: Willingness?, on link: Link, dialled: Peer?
+    ) {
+        updateRoster(with: Roster.Node(node))
+        let peer = findOrAddPeer(node.id, named: node.name, at: node.address)
+        // The disk is there, whatever was said. A node with a roster corrects that itself.
+        if willingness == nil, let row = roster[node.id], row.mark == .replaced { setMark(.active, of: row) }
         // If another node answers at the address, the attempt has failed for the node that was dialled. So it is not
         // dialled again at once.
         if let dialled { dialEnded(dialled, failed: dialled !== peer) }
@@ -117,6 +129,8 @@ extension Kernel {
                         nodeID: node.id, name: node.name, address: node.address, incarnation: node.incarnation,
                         start: start.number)))
         }
+        (peer.hasRoster, peer.willingness) = (willingness != nil, willingness ?? .willing)
+        if peer.hasRoster { peer.deletions.answers = true }
         peer.start = start
         peer.lastBatch = max(peer.lastBatch, start.lastBatch)
         link.role = .peer(peer)
@@ -131,19 +145,5 @@ extension Kernel {
         } else {
             peer.standby.append(link)
         }
-    }
-
-    /// The peer for a node that has said its identity: the one with that identity, or one that was known by name only,
-    /// or a new one.
-    private func identifyPeer(_ node: Hello.Node, dialled: Peer?) -> Peer {
-        if let known = peersByID[node.id] { return known }
-        let unnamed = dialled.flatMap { $0.id == nil && $0.name == node.name ? $0 : nil }
-        let peer =
-            unnamed ?? peers.first { $0.name == node.name && $0.id == nil }
-            ?? Peer(name: node.name, address: node.address, configuration: configuration, now: now)
-        if !peers.contains(where: { $0 === peer }) { peers.append(peer) }
-        peer.id = node.id
-        peersByID[node.id] = peer
-        return peer
     }
 }

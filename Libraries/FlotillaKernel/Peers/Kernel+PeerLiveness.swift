@@ -10,6 +10,7 @@ extension Kernel {
     func establish(_ link: Link, of peer: Peer) {
         peer.link = link
         peer.isLeaving = false
+        peer.wasTried = true
         peer.dialFailures = 0
         peer.counters.connections += 1
         peer.detector.forgive(at: now)
@@ -17,6 +18,8 @@ extension Kernel {
         // The ping goes first, since it has the time of this node's clock. A leader there that is elected by the votes
         // that follow needs it.
         sendPing(to: peer, on: link)
+        // It may have changed since the introduction, or since a standby connection was made.
+        send(roster, to: peer)
         becameUp(peer)
         sendMachineVersions(to: peer)
         sendApprovals(to: peer)
@@ -61,6 +64,7 @@ extension Kernel {
     func dialEnded(_ peer: Peer, failed: Bool) {
         guard peer.isDialling else { return }
         peer.dial = nil
+        peer.wasTried = true
         guard failed else { return }
         peer.dialFailures += 1
         let shortest = configuration.redialDelay.lowerBound.wholeNanoseconds
@@ -75,13 +79,18 @@ extension Kernel {
         }
     }
 
-    /// Dials the nodes that are not connected, and those that must prove that they can be reached.
+    /// Whether a node is not connected, or must prove that it can be reached.
+    func needsDial(_ peer: Peer) -> Bool {
+        guard peer.link == nil || peer.isToBeReached else { return false }
+        // Another node has taken its name, most likely because the disk was replaced. If the old one comes back, it
+        // dials this node.
+        return peer.name != identity.name && !peers.contains { $0 !== peer && $0.name == peer.name && $0.isUp }
+    }
+
+    /// Dials the nodes that need it.
     func dialMissingPeers() {
-        for peer in peers where !peer.isDialling && peer.nextDial <= now && !isStopping {
-            guard peer.link == nil || peer.isToBeReached else { continue }
-            // Another node has taken its name, most likely because the disk was replaced. If the old one comes back, it
-            // dials this node.
-            guard !peers.contains(where: { $0 !== peer && $0.name == peer.name && $0.isUp }) else { continue }
+        guard !isStopping, !isForgotten else { return }
+        for peer in peers where !peer.isDialling && peer.nextDial <= now && needsDial(peer) {
             dialNumber += 1
             peer.dial = dialNumber
             // A connected node must be reached at the address that it advertises: other nodes know no other.
@@ -98,7 +107,7 @@ extension Kernel {
         guard !peer.isUp else { return }
         peer.isUp = true
         // Its disk is there, whatever an operator has said.
-        (peer.missedSince, peer.isGoneForGood) = (nil, false)
+        (peer.missedSince, peer.hasEmptySuccessor) = (nil, false)
         peer.listed.removeAll()
         peer.digestMismatches = 0
         versionNews += 1
@@ -112,12 +121,16 @@ extension Kernel {
         sendEmptyNodes(to: peer)
         sendLeaderships(to: peer, wantsAnswer: false)
         for server in peer.allSharedServers { report(peer, isUp: true, to: server) }
+        // The node must not answer for clusters that were deleted while it was away.
+        sendDeletions(to: peer)
+        findNamesakes(on: peer)
     }
 
     private func wentDown(_ peer: Peer, reason: String) {
         guard peer.isUp else { return }
         peer.isUp = false
         peer.listed.removeAll()
+        peer.namesakes.removeAll()
         output.events.append(.peerDown(peer.name, reason: reason))
         notifyMonitors(ofNode: peer.name)
         for server in peer.allSharedServers { report(peer, isUp: false, to: server) }

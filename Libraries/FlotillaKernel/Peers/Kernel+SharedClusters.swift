@@ -8,6 +8,7 @@ extension Kernel {
     /// Finds the nodes of the other members again, after the configuration has changed.
     func refreshMembers(of server: HostedServer) {
         server.versionNewsSeen = 0
+        server.hasOpenMove = server.core.configuration.move != nil
         if server.isStopped || server.isDeleted { return }
         let before = server.members
         stopSharing(server)

@@ -47,12 +47,21 @@ final class Peer {
     var nextDial: Instant
     /// How many attempts have failed in a row.
     var dialFailures = 0
+    /// Whether it was connected, or an attempt has ended, since this node's start.
+    var wasTried = false
     /// Addresses from the configuration and from other nodes, if they differ from `address`. They are tried in turn.
     var seedAddress: NodeAddress?
     var reportedAddress: NodeAddress?
 
     // MARK: What the node has said of itself
 
+    /// Whether it keeps a roster and knows the frames that came with it (`Hello.fleetFeature`).
+    var hasRoster = false
+    var willingness = Willingness.willing
+    /// The names that both nodes hold, or may hold, for different clusters. Empty while it is down.
+    var namesakes: [ClusterName: Namesake] = [:]
+    /// When it may be asked about these again.
+    var nextNamesakeCheck: Instant
     /// Whether it has no room for commands.
     var isFull = false
     /// When it has last said that it has no room; `nil` if it never has.
@@ -75,8 +84,8 @@ final class Peer {
     /// Since when another node has been up under this one's name, with an empty data directory. Members on this one are
     /// not replaced before it has been missed for some time. `nil` while there is no such node.
     var missedSince: Instant?
-    /// Whether an operator has said that the node's disk is gone.
-    var isGoneForGood = false
+    /// Whether a node of its name has been seen that had never had a server.
+    var hasEmptySuccessor = false
     /// Whether this node has connected to the other at its address, and whether it is to try that although they are
     /// connected.
     var wasReached = false
@@ -113,6 +122,7 @@ final class Peer {
             interval: configuration.pingInterval, now: now)
         nextDial = now
         nextPing = now
+        nextNamesakeCheck = now
         lastAnswer = now
     }
 

@@ -27,8 +27,12 @@ package final class HostedServer {
     var isStartUnanswered = false
     /// Requests that wait until the cluster is deleted.
     var endWaiters: [RequestTicket] = []
-    /// When this server had applied the entry that ends the cluster, and had it on disk.
-    var endedAt: Instant?
+    /// Set once this server has applied the entry that ends the cluster, and has it on disk.
+    @Indirect var ending: ClusterEnding?
+    /// The check of its cluster's name, while its log is empty.
+    @Indirect var nameCheck: NameCheck?
+    /// When it next asks its leader to replace it, because it is damaged; `nil` while it is whole.
+    var nextReplacementRequest: Instant?
 
     // MARK: Consensus and log
 
@@ -112,14 +116,20 @@ package final class HostedServer {
     var loggedRefusals: [NodeName: String] = [:]
     /// Members that have lost their data, as their nodes say.
     var lostMembers: [ServerUID] = []
+    /// Members that have asked this leader to replace them, and how long that counts.
+    var damagedMembers: [(uid: ServerUID, until: Instant)] = []
+    /// Whether the configuration has an open move.
+    var hasOpenMove = false
+    /// How far that is, as this server has found out as a leader.
+    @Indirect var moveProgress: MoveProgress?
     /// The records of members that were left out when this server was made the only one (`shrink`).
     var leftBehind: [Tombstone] = []
     /// The entry by which the other voters show that they can do without a lost one.
     var replacementProbe: ProbeEntry?
     /// Whether the configuration without `leftBehind` is not known to be committed yet. They are told once it is.
     var isShrinkPending = false
-    /// The latest term of an end that this server was told of and doubts to be that of its own cluster, and since when.
-    var doubtedEnd: (term: Term, since: Instant)?
+    /// Whether it was told of an end of its cluster that it can't accept. That is logged once.
+    var hasRefusedEnd = false
     /// The last value of `core.isRemoved` that the kernel has acted on.
     var isRemovalHandled = false
 

@@ -22,10 +22,22 @@ extension Kernel {
     ///
     /// If that is not possible yet, the request waits here, for this server. A client that asks again can only name the
     /// cluster, and a new one may have the name by then.
-    func changeDurably(_ name: ClusterName, _ action: ServerControl, _ ticket: RequestTicket) {
+    ///
+    /// - Parameter uid: the only server that may be deleted; `nil` for what has the name.
+    func changeDurably(
+        _ name: ClusterName, only uid: ServerUID? = nil, _ action: ServerControl, _ ticket: RequestTicket
+    ) {
         let server = serversByName[name] ?? stopped[name]
         do throws(FlotillaError) {
-            if case .shrink = action { _ = try shrink(name) } else { try deleteServer(of: name) }
+            switch (action, uid) {
+            case (.shrink, _): _ = try shrink(name)
+            case (_, nil): try deleteServer(of: name)
+            case (_, let uid?):
+                if let server, server.uid == uid { try deleteServer(server) }
+                if let creation = lost[uid]?.creation, creation.clusterName == name {
+                    deleteLostServers(of: creation.clusterID)
+                }
+            }
         } catch {
             guard error.code == .busy, ticket.deadline > now, let server else {
                 return respond(.error(error), to: ticket)
@@ -52,7 +64,7 @@ extension Kernel {
         delayedChanges = []
         for change in changes {
             if let server = hosted(change.server) {
-                changeDurably(server.creation.clusterName, change.action, change.ticket)
+                changeDurably(server.creation.clusterName, only: server.uid, change.action, change.ticket)
             } else if case .delete = change.action {
                 // It may have been quarantined since then.
                 if let creation = lost[change.server]?.creation { deleteLostServers(of: creation.clusterID) }

@@ -18,55 +18,6 @@ extension Kernel {
         output.events.append(.serverLost(server.uid, server.creation?.id, reason: reason))
     }
 
-    /// Whether the other members can replace a server: one of them leads, or can be elected without it. Otherwise the
-    /// whole cluster would be lost with it.
-    func isReplaceable(_ server: HostedServer) -> Bool {
-        if let leader = server.core.leader, leader != server.uid { return true }
-        let voters = server.core.configuration.voters
-        return voters.count { $0.uid != server.uid } > voters.count / 2
-    }
-
-    /// Whether enough other voters are up to replace a server now. Until then the cluster needs its log and its vote.
-    private func canBeSpared(_ server: HostedServer) -> Bool {
-        let voters = server.core.configuration.voters
-        guard !server.core.isRemoved, voters.contains(where: { $0.uid == server.uid }) else { return true }
-        let up = voters.count { $0.uid != server.uid && server.core.isUp($0.uid) }
-        // A leader needs a majority of the others to replace it. Without a leader they must elect one first.
-        let isLed = server.core.leader.map { $0 != server.uid } ?? false
-        return 2 * up > (isLed ? voters.count - 1 : voters.count)
-    }
-
-    /// Quarantines the damaged servers that could not be replaced before and can be now.
-    func quarantineReplaceableServers() {
-        // Another member's snapshot may have made a server whole.
-        irreplaceableServers.removeAll { $0.server.failure == nil && $0.server.hasMachine }
-        for (server, reason) in irreplaceableServers where isReplaceable(server) { quarantine(server, because: reason) }
-    }
-
-    /// Quarantines a server that has run until now. While too many other members are down, nothing happens: the cluster
-    /// needs its log and its vote. If it has a machine, the caller asks for this again later.
-    func quarantine(_ server: HostedServer, because reason: String) {
-        // In the middle of an installation a server can't go on.
-        guard canBeSpared(server) || server.storage.isInstalling else {
-            if !server.hasMachine { keepWithoutMachine(server, because: reason) }
-            return
-        }
-        let sharingPeers = server.sharingPeers
-        remove(server, because: FlotillaError(.halted, "\(server.creation.id) is lost: \(reason)"))
-        quarantine(LostServer(uid: server.uid, creation: server.creation, damage: nil), because: reason)
-        for peer in sharingPeers where peer.isUp { send(.serversLost([server.uid]), to: peer) }
-        releaseLogFiles()
-    }
-
-    /// Has a server whose snapshot is damaged take part in its cluster without a machine, until it can be replaced.
-    private func keepWithoutMachine(_ server: HostedServer, because reason: String) {
-        guard !irreplaceableServers.contains(where: { $0.server === server }) else { return }
-        irreplaceableServers.append((server, reason))
-        // It applies nothing, so its entries need not stay in memory.
-        server.storage.unreadSince = server.storage.unreadSince ?? now
-        output.events.append(.readFailed(server.creation.id, reason: reason))
-    }
-
     /// Tells another node which servers are lost here, so that the leaders of their clusters replace them.
     func sendLostServers(to peer: Peer) {
         var rest = lost.keys.sorted()[...]
@@ -110,53 +61,83 @@ extension Kernel {
                 step(server, .peerDown(member.uid))
                 guard !server.lostMembers.contains(member.uid) else { continue }
                 server.lostMembers.append(member.uid)
-                if !serversWithLostMembers.contains(where: { $0 === server }) { serversWithLostMembers.append(server) }
+                addToRepairs(server)
             }
         }
     }
 
-    /// Replaces lost members where a server of this node leads. Other servers remember them, since they may lead later.
+    /// Has housekeeping look at the lost and damaged members of a server's cluster.
+    func addToRepairs(_ server: HostedServer) {
+        if !serversWithLostMembers.contains(where: { $0 === server }) { serversWithLostMembers.append(server) }
+    }
+
+    /// Replaces lost and damaged members where a server of this node leads. Other servers remember lost ones, since they
+    /// may lead later.
     func replaceLostMembers() {
         for server in serversWithLostMembers {
-            let count = server.lostMembers.count
-            server.lostMembers.removeAll { uid in
+            func isGone(_ uid: ServerUID) -> Bool {
                 server.core.configuration.member(uid) == nil && server.core.committedConfiguration.member(uid) == nil
             }
-            if server.lostMembers.count < count { inviteReplacements(of: server) }
-            replaceLostMember(of: server)
+            let wasReplaced =
+                server.lostMembers.contains(where: isGone) || server.damagedMembers.contains { isGone($0.uid) }
+            server.lostMembers.removeAll(where: isGone)
+            server.damagedMembers.removeAll { isGone($0.uid) || $0.until <= now }
+            if wasReplaced { inviteReplacements(of: server) }
+            replaceOne(of: server.lostMembers + damagedMembersToReplace(of: server), in: server)
         }
-        serversWithLostMembers.removeAll { $0.lostMembers.isEmpty }
+        serversWithLostMembers.removeAll { $0.lostMembers.isEmpty && $0.damagedMembers.isEmpty }
     }
 
-    private func replaceLostMember(of server: HostedServer) {
-        guard server.core.membershipRefusal == nil else { return }
-        for uid in server.lostMembers {
-            guard let old = server.core.configuration.member(uid), let peer = peersByID[old.nodeID], peer.isUp,
-                replaceMember(old, of: server, on: peer) != nil
-            else { continue }
-            return
+    private func replaceOne(of members: [ServerUID], in server: HostedServer) {
+        for uid in members where server.core.membershipRefusal == nil {
+            guard let old = server.core.configuration.member(uid), let peer = peersByID[old.nodeID], peer.isUp else {
+                continue
+            }
+            _ = replaceMember(old, of: server, on: peer)
         }
     }
 
-    /// Replaces a member whose data is gone by a new one, which gets its vote once it has the log.
+    /// Replaces a member whose data is gone by a new one, which gets its vote once it has the log. A member of an open move
+    /// is only removed: the other one takes its place.
     ///
     /// - Parameter peer: the node of the new member.
-    /// - Returns: the new member; `nil` if that is not possible now. The next housekeeping tries again.
+    /// - Returns: the new member; `nil` if there is none, or if that is not possible now. The next housekeeping tries again.
     func replaceMember(_ old: Member, of server: HostedServer, on peer: Peer) -> ServerUID? {
-        guard let nodeID = peer.id, mayReplace(old, in: server) else { return nil }
-        let role: MemberRole = old.role == .nonVoter ? .nonVoter : .promotable(target: .zero)
-        let new = Member(id: old.id, uid: .random(using: &random), nodeID: nodeID, address: peer.address, role: role)
+        guard server.core.configuration.move?.involves(old.uid) != true else {
+            endMove(of: server, removing: old, because: "\(old.id) is lost or damaged")
+            return nil
+        }
+        guard let nodeID = peer.id else { return nil }
+        if let refusal = refusalOfMember(of: server, on: nodeID, named: peer.name) {
+            logRefusal(of: server, on: peer, reason: refusal.message)
+            return nil
+        }
+        guard mayRemove(old, from: server) else { return nil }
+        let new = Member(
+            id: old.id, uid: .random(using: &random), nodeID: nodeID, address: peer.address, role: old.roleOfSuccessor)
         // An error means that the leader may not change the members at the moment.
         guard (try? change(.replace(old.uid, by: new), by: server)) != nil else { return nil }
         output.events.append(.memberReplaced(server.creation.clusterName, peer.name))
         return new.uid
     }
 
-    /// Whether a leader can replace a member now: a majority of the other voters must be up and write to their disks.
+    /// Whether a leader can remove a member now: a majority of the other voters must be up and write to their disks.
     /// Finding that out takes a moment, so the first call for a voter returns `false`, and the caller asks again.
-    func mayReplace(_ old: Member, in server: HostedServer) -> Bool {
+    ///
+    /// - Parameter successor: a member that must be among those that write.
+    func mayRemove(_ old: Member, from server: HostedServer, for successor: ServerUID? = nil) -> Bool {
         server.core.membershipRefusal == nil && missingMajority(of: server, without: old) == nil
-            && (!old.isVoter || canDoWithout(old, in: server))
+            && (!old.isVoter || canDoWithout(old, in: server, with: successor))
+    }
+
+    /// Whether a member is getting the log, after which it will vote. A cluster gets back one member at a time.
+    func hasMemberCatchingUp(in server: HostedServer) -> Bool {
+        server.core.configuration.members.contains { member in
+            guard !member.isVoter, member.role != .nonVoter, let peer = peersByID[member.nodeID] else { return false }
+            // A member that is broken, or that its node refuses to host, never catches up.
+            return peer.isUp && server.loggedRefusals[peer.name] == nil && !server.lostMembers.contains(member.uid)
+                && !server.damagedMembers.contains { $0.uid == member.uid }
+        }
     }
 
     /// Asks the nodes of new members, which have nothing yet, to host them.
@@ -168,4 +149,9 @@ extension Kernel {
             }
         }
     }
+}
+
+extension Member {
+    /// The role in which a member begins that takes the place of this one.
+    var roleOfSuccessor: MemberRole { role == .nonVoter ? .nonVoter : .promotable(target: .zero) }
 }

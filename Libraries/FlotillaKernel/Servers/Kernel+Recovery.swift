@@ -134,8 +134,10 @@ extension Kernel {
     ) -> HostedServer {
         let slot = freeSlots.popLast() ?? servers.count
         if slot == servers.count { servers.append(nil) }
-        let core = RaftServer(
+        var core = RaftServer(
             uid: creation.uid, settings: configuration.raft, recovered: state, seed: random.next(), now: now)
+        core.isGated = true
+        core.setLastChoice(willingness != .willing, now: now)
         let server = HostedServer(
             slot: slot, creation: creation, core: core, table: table, machine: machine, storage: storage,
             restart: restart, storagePolicy: storagePolicies.policy(for: creation.clusterName))

@@ -12,6 +12,8 @@ extension Kernel {
         case .candidate: server.counters.elections += 1
         case .leader, .follower: break
         }
+        // An answer about the name counts only in the campaign that has asked.
+        server.nameCheck?.attempt = nil
         if server.monitors.leads != (role == .leader) {
             if server.monitors.leads { releaseSessions(of: server) }
             server.monitors.reset(leads: role == .leader)

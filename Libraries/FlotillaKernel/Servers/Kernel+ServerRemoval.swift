@@ -18,42 +18,24 @@ extension Kernel {
         if let server = serversByName[name] ?? stopped[name],
             lostServers.isEmpty || isWaitingForRestore(server) || server.core.isRemoved
         {
-            guard starts[server.creation.clusterID] == nil else {
-                throw FlotillaError(.busy, "\(server.creation.id) is being started")
-            }
-            guard !hasUncancellableJob(server) else {
-                throw FlotillaError(.busy, "\(server.creation.id) is writing what other members have sent")
-            }
-            releaseLeftBehind(by: server)
-            delete(server)
-            for member in server.core.configuration.members {
-                if let peer = peersByID[member.nodeID], peer.isUp { send(.serversLost([server.uid]), to: peer) }
-            }
-            return
+            return try deleteServer(server)
         }
         for creation in lostServers.sorted(by: { $0.uid < $1.uid }) { deleteLostServers(of: creation.clusterID) }
     }
 
-    /// Deletes the server of a cluster whose start was given up. It stays if the cluster may live all the same: if it
-    /// has a command or a change of members, or has taken part in an election, since the winner may count on it.
-    func deleteUnformed(_ cluster: ClusterID) {
-        guard let server = serversByCluster[cluster], server.core.term == .zero, server.core.commitIndex == .zero,
-            server.core.hasBeenMember, server.core.configurationIndex == .zero, !hasCommands(server)
-        else { return }
-        delete(server, isGivenUp: true)
-    }
-
-    private func hasCommands(_ server: HostedServer) -> Bool {
-        seal(server)
-        guard server.core.lastIndex > .zero else { return false }
-        for slice in server.table.slices(from: server.table.firstIndex, through: server.core.lastIndex) {
-            var rest = slice
-            while let length: UInt32 = rest.getInteger(at: rest.readerIndex + 4, endianness: .little) {
-                if rest.getInteger(at: rest.readerIndex, as: UInt8.self) == EntryKind.command.rawValue { return true }
-                rest.moveReaderIndex(forwardBy: min(EntryHeader.byteCount + Int(length), rest.readableBytes))
-            }
+    /// Deletes a running or stopped server at an operator's request.
+    func deleteServer(_ server: HostedServer) throws(FlotillaError) {
+        guard starts[server.creation.clusterID] == nil else {
+            throw FlotillaError(.busy, "\(server.creation.id) is being started")
         }
-        return false
+        guard !hasUncancellableJob(server) else {
+            throw FlotillaError(.busy, "\(server.creation.id) is writing what other members have sent")
+        }
+        releaseLeftBehind(by: server)
+        delete(server)
+        for member in server.core.configuration.members {
+            if let peer = peersByID[member.nodeID], peer.isUp { send(.serversLost([server.uid]), to: peer) }
+        }
     }
 
     /// Deletes a server for good. Its identity is never used again.
@@ -100,7 +82,6 @@ extension Kernel {
         serversByUID[server.uid] = nil
         serversWithLostMembers.removeAll { $0 === server }
         serversInRepair.removeAll { $0 === server }
-        irreplaceableServers.removeAll { $0.server === server }
         endingServers.removeAll { $0 === server }
         links.forget(server)
         serversByCluster[server.creation.clusterID] = nil

@@ -23,6 +23,16 @@ extension Kernel {
         }
     }
 
+    /// The same for the server with one identity only. Another one may have got the name since the client has looked.
+    func control(_ name: ClusterName, only uid: ServerUID, _ action: ServerControl, _ ticket: RequestTicket) {
+        guard action != .delete else { return changeDurably(name, only: uid, action, ticket) }
+        guard servers(named: name).first?.uid == uid else {
+            let error = FlotillaError(.unknownServer, "node \(identity.name) has no server \(uid) of cluster \(name)")
+            return respond(.error(error), to: ticket)
+        }
+        control(name, action, ticket)
+    }
+
     /// Stops the server that this node has of a cluster. It takes part in nothing until it or its node is started
     /// again, and keeps its data.
     ///

@@ -15,7 +15,7 @@ extension Kernel {
     /// log, or a client waits for one.
     func takeSnapshotIfDue(of server: HostedServer) {
         guard !server.storage.isWritingSnapshot, server.hasMachine, server.storage.canSnapshot,
-            server.failure == nil, !server.storage.waitsForDiskSpace, server.endedAt == nil,
+            server.failure == nil, !server.storage.waitsForDiskSpace, server.ending == nil,
             server.applied != server.core.endIndex
         else { return }
         // If a written snapshot covers what a client waits for, it gets its response when the record of that snapshot

@@ -59,7 +59,7 @@ extension Kernel {
     private func successor(of server: HostedServer) -> ServerUID? {
         let others = votersThatCanLead(without: server)
         let untried = others.filter { $0.uid != server.nodeHandover?.target }
-        return (untried.isEmpty ? others : untried).max { $0.match < $1.match }?.uid
+        return successor(among: untried.isEmpty ? others : untried, of: server)
     }
 
     /// A leadership transfer has ended, which may have been requested for another reason.

@@ -44,7 +44,7 @@ extension Kernel {
     private func isSnapshotNear(_ server: HostedServer, writing bytes: Int) -> Bool {
         let storage = server.storage
         guard server.hasMachine, storage.canSnapshot, !storage.waitsForDiskSpace, server.failure == nil,
-            server.endedAt == nil, !walStatus.limitReached
+            server.ending == nil, !walStatus.limitReached
         else { return false }
         let filesToCome = max(0, configuration.logFilesBehind - closedFiles.count)
         let (room, isMore) = bytes.multipliedReportingOverflow(by: filesToCome)

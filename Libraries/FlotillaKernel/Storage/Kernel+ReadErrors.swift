@@ -32,10 +32,7 @@ extension Kernel {
     ) {
         let told = StorageError(error.code, "snapshot \(file.path): \(error.message)", damages: error.damages)
         guard error.code == .fileSystem else {
-            if error.code == .corrupt {
-                if isReplaceable(server) { return quarantine(server, because: told.message) }
-                irreplaceableServers.append((server, told.message))
-            }
+            if error.code == .corrupt { requestReplacement(of: server, because: told.message) }
             haltUnreadable(told, for: server)
             if let failure = server.failure { haltWithoutMachine(server, file, metadata, because: failure) }
             return

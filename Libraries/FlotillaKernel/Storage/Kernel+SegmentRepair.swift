@@ -168,6 +168,8 @@ extension Kernel {
 
     private func noteRepaired(_ count: Int, for server: HostedServer) {
         server.counters.entriesRepaired += UInt64(count)
+        // It asks again if other entries are still missing.
+        if server.failure == nil { server.nextReplacementRequest = nil }
         output.events.append(.repairEnded(server.creation.id, entries: count))
     }
 

@@ -19,6 +19,8 @@ extension Kernel {
         if case .success(.removed(let server, let fate)) = outcome.result { reportDiscarded(server, fate) }
         if case .removal = pending { removalEnded(of: outcome.server, outcome.result) }
         if case .approvals = pending { approvalsSaved(outcome.result) }
+        if case .roster = pending { rosterSaved(outcome.result) }
+        if case .directoryMark(let level) = pending { directoryMarked(level, outcome.result) }
         // The disk is full, so the data of deleted servers is removed.
         if case .failure(let error) = outcome.result, error.cause?.isOutOfSpace == true { nextTidying = now }
         guard let server = hosted(outcome.server) else {
@@ -151,7 +153,7 @@ extension Kernel {
             if isOutOfSpace { retryCompactionsAt = retryCompactionsAt ?? now + .seconds(1) }
             if error.code == .fileSystem, !isOutOfSpace { endNode(because: error) }
         // The next snapshot finds out that the machine can't be written.
-        case .removal, .approvals, .sumUp: break
+        case .removal, .approvals, .roster, .directoryMark, .sumUp: break
         case .chore:
             if error.code == .fileSystem, !isOutOfSpace { endNode(because: error) }
         }

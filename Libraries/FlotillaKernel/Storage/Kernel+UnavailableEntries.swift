@@ -35,8 +35,8 @@ extension Kernel {
             }
             if canGetPast(index, repair, server) {
                 takeSnapshotBehind(index, of: server)
-            } else if isDamaged, isReplaceable(server) {
-                return quarantine(server, because: "\(reason), which is damaged here")
+            } else if isDamaged {
+                requestReplacement(of: server, because: "\(reason), which is damaged here")
             }
             // All other data of the server is intact, and as good as that of the other members.
             endRepair(of: server)

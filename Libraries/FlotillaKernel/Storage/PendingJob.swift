@@ -36,6 +36,10 @@ enum PendingJob {
     case removal
     /// Writes the approved machine versions.
     case approvals
+    /// Writes the roster.
+    case roster
+    /// Marks the data directory with a format level.
+    case directoryMark(FormatLevel)
     /// Nothing follows, unless it fails.
     case chore
 }

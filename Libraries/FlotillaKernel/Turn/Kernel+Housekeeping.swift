@@ -28,7 +28,13 @@ extension Kernel {
         checkLowPriorityCommands()
         checkWaitingQueries()
         checkHellos()
-        quarantineReplaceableServers()
+        stopServersIfForgotten()
+        checkInquiries()
+        for server in trackedServers where !server.isDeleted {
+            if server.core.isAtGate { checkGate(of: server) }
+            if server.hasOpenMove { continueMove(of: server) }
+            repeatReplacementRequest(of: server)
+        }
         if !leftBehindHere.isEmpty { quarantineLeftBehind() }
         replaceLostMembers()
         checkSnapshotTransfers()
@@ -54,7 +60,11 @@ extension Kernel {
             forgetDeletions()
             approveRunningVersions()
             saveApprovals()
+            checkRoster()
             checkEmptyNodes()
+            checkNamesakes()
+            checkDrain()
+            deleteRemovedServersIfLeaving()
             reportForbiddenRequests()
         }
         for slot in sweep.advance(to: now, of: servers.count) where !sweep.isIdle(slot) {
@@ -64,6 +74,8 @@ extension Kernel {
             forgetLateReplies(of: server)
             repeatPostponedReads(of: server)
             if !nodesToRebuild.isEmpty { rebuildMembers(of: server) }
+            raiseFormatLevel(of: server)
+            lookForWillingLeader(of: server)
             server.releaseSpareMemory()
             releaseReadEntries(of: server)
             if !server.isDirty, !server.needsVisits { sweep.markIdle(slot) }

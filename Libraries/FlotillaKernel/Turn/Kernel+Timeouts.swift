@@ -63,7 +63,8 @@ extension HostedServer {
             || !snapshotWaiters.isEmpty || !changeWaiters.isEmpty || !waitingChanges.isEmpty || reads.count > 0
             || !lowPriority.isEmpty
             || storage.isTransferring || core.role == .leader && cannotServe || !comparison.open.isEmpty
-            || divergence.map { $0.haltsBy != nil || $0.asksAt != nil } ?? false
+            || divergence?.haltsBy != nil || nextReplacementRequest != nil || hasOpenMove && core.role == .leader
+            || core.isAtGate
     }
 
     /// Whether the server must be visited once a second though nothing happens to it.

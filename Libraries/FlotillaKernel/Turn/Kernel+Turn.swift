@@ -100,6 +100,21 @@ extension Kernel {
     ///
     /// - Returns: whether some server has more to do at once, so that another turn should follow soon.
     public func endTurn() -> Bool {
+        repeat {
+            // These may make servers dirty, and servers may cause them.
+            if rosterBook.hasNews { publishRoster() }
+            if !inquiries.unsent.isEmpty { sendInquiries() }
+            finishTurnOfServers()
+        } while rosterBook.hasNews || !inquiries.unsent.isEmpty
+        disk.recordsSubmitted(output.records.count, at: now)
+        dropObsoleteDeadlines()
+        guard !unfinishedServers.isEmpty else { return false }
+        for server in unfinishedServers { markDirty(server) }
+        unfinishedServers.removeAll(keepingCapacity: true)
+        return true
+    }
+
+    private func finishTurnOfServers() {
         var position = 0
         // The effects of a state machine may make a server dirty again, which appends to the list.
         while position < dirtyServers.count {
@@ -111,17 +126,12 @@ extension Kernel {
             if !server.isDeleted { updateTracking(of: server) }
         }
         dirtyServers.removeAll(keepingCapacity: true)
-        disk.recordsSubmitted(output.records.count, at: now)
-        dropObsoleteDeadlines()
-        guard !unfinishedServers.isEmpty else { return false }
-        for server in unfinishedServers { markDirty(server) }
-        unfinishedServers.removeAll(keepingCapacity: true)
-        return true
     }
 
     /// - Returns: whether the server has more to do in the next turn.
     private func finishTurn(of server: HostedServer) -> Bool {
         if server.isStopped { return false }
+        if server.core.isGated { checkGate(of: server) }
         appendForMachine(of: server)
         if !server.monitors.memberReadings.isEmpty { startMemberReadings(of: server) }
         let hasLow = appendLowPriorityCommands(of: server)
@@ -142,6 +152,7 @@ extension Kernel {
         if !server.logWaiters.isEmpty { answerLogWaiters(of: server) }
         answerSessions(of: server)
         if !server.sessions.earlyKeepAlives.isEmpty { attachEarlyClients(of: server) }
+        if !starts.isEmpty { finishStartIfLed(server) }
         if server.isShrinkPending { sendLeftBehindOnceCommitted(server) }
         if deleteIfClusterEnded(server) { return false }
         arm(server)

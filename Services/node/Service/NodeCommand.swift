@@ -27,6 +27,8 @@ public struct NodeCommand: AsyncParsableCommand {
     @Option(help: "HOST:PORT to listen on; port 0 lets the system choose.") var listen: String?
     @Option(help: "HOST:PORT where others reach the node, if that is another.") var advertise: String?
     @Option(help: "The zone that the node is in, such as a rack; new clusters are spread over zones.") var zone: String?
+    @Option(help: "normal or last-resort: whether the node leads only where no other can (default normal).")
+    var lead: String?
     @Option(help: "Where the node's certificate is (see 'flotilla certs'); without it connections are not encrypted.")
     var certsDir: String?
     @Option(
@@ -97,7 +99,8 @@ public struct NodeCommand: AsyncParsableCommand {
 
     private var flags: [SettingKey: String] {
         let given: [(SettingKey, String?)] = [
-            (.name, name), (.listen, listen), (.advertise, advertise), (.zone, zone), (.dataDirectory, dataDir),
+            (.name, name), (.listen, listen), (.advertise, advertise), (.zone, zone), (.lead, lead),
+            (.dataDirectory, dataDir),
             (.certsDirectory, certsDir), (.tls, tls), (.accessFile, accessFile),
             (.walDataDirectory, walDataDir), (.peers, peers.isEmpty ? nil : peers.joined(separator: ",")),
             (.segmentMaxEntries, segmentMaxEntries), (.segmentMaxBytes, segmentMaxBytes),

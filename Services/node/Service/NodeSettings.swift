@@ -64,6 +64,9 @@ struct NodeSettings {
         if let seconds = try layers.count(.rebuildAfter, atMost: 31_536_000) {
             node.kernel.rebuildAfter = seconds == 0 ? nil : .seconds(seconds)
         }
+        if let isLast = try layers.choice(.lead, [("normal", false), ("last-resort", true)]) {
+            node.kernel.leadsAsLastResort = isLast
+        }
         let upgrades = MachineUpgrade.allCases.map { ($0.rawValue, $0) }
         if let upgrade = try layers.choice(.machineUpgrade, upgrades) { node.kernel.machineUpgrade = upgrade }
         let halting = HaltDiffering.allCases.map { ($0.rawValue, $0) }

@@ -5,6 +5,7 @@ enum SettingKey: String, CaseIterable {
     case listen
     case advertise
     case zone
+    case lead
     case dataDirectory = "data-dir"
     case certsDirectory = "certs-dir"
     case tls

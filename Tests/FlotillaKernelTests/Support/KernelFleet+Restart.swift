@@ -35,6 +35,8 @@ extension KernelFleet {
         recovered.peers = replay.nodeState.sortedPeers
         recovered.closedFiles = closedFiles
         recovered.approvals = node.approvals
+        recovered.roster = node.roster
+        recovered.formatLevel = node.formatLevel
         try start(node, recovered)
     }
 
@@ -58,17 +60,18 @@ extension KernelFleet {
 
     /// Starts a killed node again with an empty disk: another node of the same name and address.
     func wipe(_ node: Node, as id: NodeID) throws {
-        shelf[node.id] = node.log
+        shelf[node.id] = (node.log, node.roster, node.formatLevel)
         node.id = id
-        node.log = []
+        (node.log, node.roster, node.formatLevel) = ([], nil, .original)
         node.approvals = nil
         try start(node, RecoveredNode(nodeID: id))
     }
 
     /// Starts a killed node with the disk that it had before it was wiped.
     func restart(_ node: Node, as id: NodeID) throws {
-        shelf[node.id] = node.log
-        (node.id, node.log) = (id, try #require(shelf[id]))
+        shelf[node.id] = (node.log, node.roster, node.formatLevel)
+        node.id = id
+        (node.log, node.roster, node.formatLevel) = try #require(shelf[id])
         try restart(node)
     }
 

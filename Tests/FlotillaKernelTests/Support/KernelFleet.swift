@@ -35,6 +35,11 @@ final class KernelFleet {
         var tidyings = 0
         /// The approved versions in its data directory.
         var approvals: [Approval]?
+        /// The roster in its data directory, and the level that the directory is marked with.
+        var roster: Roster?
+        var formatLevel = FormatLevel.original
+        /// Whether the jobs that write these end at once. Otherwise they are in `jobs`.
+        var savesRosterPromptly = true
         var calls: [HandlerCall] = []
         /// The deletions that its log may forget.
         var settledDeletions: [ServerUID] = []
@@ -86,8 +91,8 @@ final class KernelFleet {
     var delay: (_ from: Node, _ to: Node) -> Duration? = { _, _ in .zero }
     /// Addresses that refuse connections.
     var closedAddresses: Set<NodeAddress> = []
-    /// The logs on the disks that nodes had before they were wiped.
-    var shelf: [NodeID: [WALRecord]] = [:]
+    /// The disks that nodes had before they were wiped.
+    var shelf: [NodeID: (log: [WALRecord], roster: Roster?, formatLevel: FormatLevel)] = [:]
     /// Pairs of nodes that can't reach each other.
     private var cuts: Set<Set<NodeName>> = []
 
@@ -196,13 +201,18 @@ final class KernelFleet {
         var wasNoted = false
         for job in jobs {
             switch job.work {
-            case .tidyDiscards: node.tidyings += 1
-            case .noteApprovals(let approvals) where node.hasPromptDisk:
-                node.approvals = approvals
-                node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.done)))
-                wasNoted = true
-            default: node.jobs.append(job)
+            case .tidyDiscards:
+                node.tidyings += 1
+                continue
+            case .noteApprovals(let approvals) where node.hasPromptDisk: node.approvals = approvals
+            case .noteRoster(let roster) where node.savesRosterPromptly: node.roster = roster
+            case .markDirectory(let level) where node.savesRosterPromptly: node.formatLevel = level
+            default:
+                node.jobs.append(job)
+                continue
             }
+            node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.done)))
+            wasNoted = true
         }
         return wasNoted
     }

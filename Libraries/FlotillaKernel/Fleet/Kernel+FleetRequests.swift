@@ -1,0 +1,23 @@
+import FlotillaWire
+
+/// Requests of clients about the names and nodes of the whole fleet.
+extension Kernel {
+    func receive(_ request: FleetRequest, correlation: UInt64, on link: Link) {
+        let ticket = ticket(correlation, on: link, timeout: 0)
+        switch request {
+        case .findCluster(let name, let size): findCluster(name, size: min(Int(size), Limits.members), ticket)
+        case .listServers(let name): respond(.fleet(.servers(servers(after: name))), to: ticket)
+        case .inspectCluster(let name, let cluster):
+            let isDeleted = cluster.map { deletions.end(of: $0) != nil } ?? false
+            respond(.fleet(.servers(ServerPage(servers: servers(named: name), isDeleted: isDeleted))), to: ticket)
+        case .readRoster: respond(.fleet(.roster(roster)), to: ticket)
+        case .markNode(let node, let mark, let count): markNode(node, mark, count: count, ticket)
+        case .drainNode(let isDrained):
+            setDrained(isDrained)
+            respond(.done, to: ticket)
+        case .controlServer(let name, let uid, let action, let timeout):
+            control(name, only: uid, action, self.ticket(correlation, on: link, timeout: timeout))
+        case .approveFormatLevel(let level): approve(level, ticket)
+        }
+    }
+}

@@ -1,0 +1,96 @@
+import FlotillaWire
+
+/// This node's copy of the roster, and how much of it is on disk and with the other nodes.
+struct RosterBook {
+    /// A request that is answered once the roster is on disk as it was then.
+    struct Waiter {
+        var ticket: RequestTicket
+        /// Whether the answer is the roster; otherwise it is `done`.
+        var wantsRoster: Bool
+        /// The format level that the node must have by then.
+        var level = FormatLevel.original
+        /// Set by `add`.
+        var version: UInt64 = 0
+    }
+
+    private(set) var roster: Roster
+    /// Counts the changes.
+    private var version: UInt64 = 1
+    private var savedVersion: UInt64 = 0
+    /// The version that is being written.
+    private var savingVersion: UInt64?
+    /// The rows that have changed since the other nodes were told; `nil` if there is nothing to tell.
+    private var news: Roster?
+    private var waiters: [Waiter] = []
+    /// Whether a job is marking the data directory with a format level.
+    var isMarking = false
+    /// Whether the last write has found the disk full. Housekeeping tries again.
+    var isOutOfSpace = false
+
+    init(_ roster: Roster) {
+        self.roster = roster
+        news = Roster()
+    }
+
+    /// Whether the end of the turn has something to do.
+    var hasNews: Bool { news != nil }
+
+    /// Adds a row, or merges it with the one that is there.
+    ///
+    /// - Returns: the row if that has changed it.
+    mutating func merge(_ node: Roster.Node) -> Roster.Node? {
+        guard let changed = roster.merge(node) else { return nil }
+        version += 1
+        announce()
+        news?.merge(changed)
+        return changed
+    }
+
+    /// Raises the level that an operator has approved.
+    mutating func approve(_ level: FormatLevel) {
+        guard level > roster.approvedLevel else { return }
+        roster.approvedLevel = level
+        version += 1
+        announce()
+    }
+
+    /// Has the other nodes get an update, even if no row has changed.
+    mutating func announce() { news = news ?? Roster() }
+
+    /// Takes what the other nodes must be told.
+    mutating func takeNews() -> Roster? {
+        defer { news = nil }
+        news?.approvedLevel = roster.approvedLevel
+        return news
+    }
+
+    // MARK: Saving
+
+    /// Takes what is to be written next; `nil` if all is on disk, or a write is under way.
+    mutating func takeToSave() -> Roster? {
+        guard savingVersion == nil, savedVersion < version, !isOutOfSpace else { return nil }
+        savingVersion = version
+        return roster
+    }
+
+    /// Called when a write has succeeded or failed.
+    mutating func saveEnded(_ isDone: Bool) {
+        if isDone, let savingVersion { savedVersion = savingVersion }
+        savingVersion = nil
+    }
+
+    mutating func add(_ waiter: Waiter) {
+        waiters.append(waiter)
+        waiters[waiters.count - 1].version = version
+    }
+
+    /// Takes the requests that can be answered by a node with this level.
+    mutating func takeSatisfied(level: FormatLevel) -> [Waiter] {
+        takeWaiters { [savedVersion] in $0.version <= savedVersion && $0.level <= level }
+    }
+
+    mutating func takeWaiters(where condition: (Waiter) -> Bool) -> [Waiter] {
+        defer { waiters.removeAll(where: condition) }
+        return waiters.filter(condition)
+    }
+}

@@ -1,0 +1,139 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+
+/// What a leader has found out about the open move of its cluster.
+struct MoveProgress {
+    let move: ClusterConfiguration.Move
+    /// The leader's term. Each leader finds out for itself.
+    let term: Term
+    /// The entry that the new member must apply.
+    let target: LogIndex
+    /// When the new member has last said that it has, and applies entries.
+    var workedAt: Instant?
+    /// Whether the leader, which is the old member, has asked another one to lead.
+    var hasTriedHandover = false
+}
+
+/// Moves of members to other nodes. The configuration says which member replaces which, so any leader finishes a move, one
+/// committed change at a time:
+///
+/// 1. It promotes the new member once that has applied the log.
+/// 2. It removes the old member once the new one and a majority of the remaining voters have written a probe.
+///
+/// The cluster never has fewer members than its size.
+extension Kernel {
+    /// How long the word of the new member counts.
+    private static let reportLifetime = Duration.seconds(1)
+
+    /// Begins a move: adds a member on a node, which is to take the place of another.
+    func moveMember(
+        _ uid: ServerUID, to node: NodeName, by leader: HostedServer
+    ) throws(FlotillaError) -> (server: ServerUID, index: LogIndex) {
+        try checkPermission(leader)
+        let (name, members) = (leader.creation.clusterName, leader.core.configuration)
+        guard let old = members.member(uid) else { throw FlotillaError(.unknownMember, "\(name) has no member \(uid)") }
+        let id = ServerID(cluster: name, node: node)
+        guard !members.members.contains(where: { $0.id == id }) else {
+            throw FlotillaError(.alreadyMember, "\(name) has a member on node \(node) already")
+        }
+        guard members.formatLevel >= .moves else {
+            throw FlotillaError(.unsupported, "\(name) has a format level that records no moves")
+        }
+        if let other = members.move.flatMap({ members.member($0.old) }) {
+            throw FlotillaError(.clusterChangeNotPermitted, "\(other.id) is being moved; try again")
+        }
+        let (nodeID, address) = try findNode(node)
+        guard let peer = peersByID[nodeID], peer.isUp else {
+            throw FlotillaError(.unreachable, "node \(node) is not connected, so no member is moved there")
+        }
+        if let refusal = refusalOfMember(of: leader, on: nodeID, named: node) { throw refusal }
+        try checkCode(of: node, peer, for: leader)
+        let new = Member(
+            id: id, uid: .random(using: &random), nodeID: nodeID, address: address, role: old.roleOfSuccessor)
+        let index = try change(.move(uid, to: new), by: leader)
+        invite(new.uid, of: leader, on: peer)
+        return (new.uid, index)
+    }
+
+    /// Takes the next step of a leader's open move, if it is possible by now.
+    func continueMove(of server: HostedServer) {
+        guard server.core.membershipRefusal == nil, let move = server.core.configuration.move,
+            let old = server.core.configuration.member(move.old), let new = server.core.configuration.member(move.new)
+        else { return }
+        guard mark(of: new.nodeID) == .active else {
+            return endMove(of: server, removing: new, because: "node \(new.id.node) is \(mark(of: new.nodeID))")
+        }
+        guard isWorking(new, of: move, in: server) else { return }
+        if case .promotable = new.role {
+            var voter = new
+            voter.role = .voter
+            // An error means that the leader may not change the members at the moment.
+            if server.core.hasReachedTarget(new) { _ = try? change(.add(voter), by: server) }
+        } else if old.uid == server.uid, server.moveProgress?.hasTriedHandover == false {
+            // A leader that removes itself refuses commands until that is committed, and can't choose its successor.
+            server.moveProgress?.hasTriedHandover = true
+            handOver(server, preferring: new.uid)
+        } else if mayRemove(old, from: server, for: new.uid), (try? change(.remove(old.uid), by: server)) != nil {
+            output.events.append(.memberMoved(old.id, to: new.id.node))
+        }
+    }
+
+    /// Ends a move early by removing one of its two members, as soon as the cluster can do without that.
+    func endMove(of server: HostedServer, removing member: Member, because reason: String) {
+        guard mayRemove(member, from: server), (try? change(.remove(member.uid), by: server)) != nil else { return }
+        output.events.append(.moveEndedEarly(removed: member.id, reason: reason))
+    }
+
+    /// Whether the new member of a move has applied the log, and applies entries now. Asks it for the next call.
+    private func isWorking(_ new: Member, of move: ClusterConfiguration.Move, in server: HostedServer) -> Bool {
+        let known = server.moveProgress.flatMap { $0.move == move && $0.term == server.core.term ? $0 : nil }
+        let progress = known ?? MoveProgress(move: move, term: server.core.term, target: server.core.lastIndex)
+        server.moveProgress = progress
+        guard new.uid != server.uid else { return !server.cannotServe && server.applied >= progress.target }
+        askForProgress(of: new.uid, server)
+        return progress.workedAt.map { now < $0 + Self.reportLifetime } ?? false
+    }
+
+    private func handOver(_ server: HostedServer, preferring member: ServerUID) {
+        let others = server.core.peerOverview.filter { $0.isVoter && $0.isUp }
+        guard let best = successor(among: others, of: server) else { return }
+        let isAsGood =
+            others.contains { $0.uid == member }
+            && willingness(of: member, in: server) <= willingness(of: best, in: server)
+        step(
+            server,
+            .transferLeadership(to: isAsGood ? member : best, giveUpAt: now + configuration.raft.electionTimeout))
+    }
+
+    // MARK: Progress of members
+
+    /// Asks a member how far it has applied the log.
+    func askForProgress(of member: ServerUID, _ server: HostedServer) {
+        guard server.core.isUp(member), let peer = server.members.first(where: { $0.uid == member })?.peer,
+            peer.hasRoster
+        else { return }
+        send(
+            .progressQuery(ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: member)),
+            to: peer)
+    }
+
+    func answerProgressQuery(_ address: ConsensusAddress, from peer: Peer) {
+        guard let server = serversByUID[address.target], server.creation.clusterID == address.cluster else { return }
+        let isApplying = !server.cannotServe && server.nextReplacementRequest == nil
+        let report = PeerMessage.ProgressReport(
+            address: ConsensusAddress(cluster: address.cluster, sender: address.target, target: address.sender),
+            applied: isApplying ? server.applied : nil, canLead: !isFull && disk.slowSince == nil)
+        send(.progressReport(report), to: peer)
+    }
+
+    func receive(_ report: PeerMessage.ProgressReport, from peer: Peer) {
+        guard let (server, member) = server(addressedBy: report.address, from: peer), server.core.role == .leader else {
+            return
+        }
+        if let progress = server.moveProgress, progress.move.new == member.uid {
+            server.moveProgress?.workedAt = report.applied ?? .zero >= progress.target ? now : nil
+        }
+        if report.applied != nil, report.canLead { handOverAsLastResort(server, to: member.uid) }
+    }
+}

@@ -1,0 +1,120 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+
+/// How far a server with an empty log is with the check of its cluster's name.
+struct NameCheck {
+    /// What must be known about the name. Only a request makes it less than `chosen`.
+    var mode = ClientRequest.StartCluster.Mode.chosen
+    /// The number of the question that is under way in this campaign.
+    var attempt: UInt64?
+    /// When the next one may be asked.
+    var nextAttempt: Instant?
+    /// Why the last answer did not let the server pass.
+    var obstacle: FlotillaError?
+    /// The nodes that have said that their member has given the start up.
+    var givenUp: Set<NodeID> = []
+}
+
+/// One name is one cluster: no cluster elects its first leader while a node that answers holds its name for another.
+///
+/// A server with an empty log asks all nodes between pre-vote and vote, in each campaign. Only those that have granted the
+/// pre-vote may elect it. So a majority of the cluster holds the name from before the question until it has a leader, and
+/// of two rivals at least one sees the other.
+extension Kernel {
+    /// How long a server waits before it asks again.
+    private static let pause = Duration.milliseconds(100)
+
+    /// Lets a server that has won its pre-vote go on, or asks whether it may. The gate stays open for good once the server
+    /// has entries and its node has started.
+    func checkGate(of server: HostedServer) {
+        guard !isStarting, !isForgotten else { return }
+        guard server.core.lastIndex == .zero else {
+            passGate(server, electorate: nil)
+            (server.core.isGated, server.nameCheck) = (false, nil)
+            return
+        }
+        guard server.core.isAtGate else { return }
+        let check = server.nameCheck ?? NameCheck()
+        if check.mode == .private {
+            for peer in peers { suspectNamesake(of: server.creation.clusterName, on: peer) }
+            return passGate(server, electorate: nil)
+        }
+        guard durableStarts[server.uid] == nil, check.attempt == nil, check.nextAttempt.map({ $0 <= now }) ?? true
+        else { return }
+        let attempt = inquiries.nextNumber()
+        server.nameCheck = check
+        server.nameCheck?.attempt = attempt
+        askAllNodes(
+            PeerMessage.NameQuestion(
+                name: server.creation.clusterName, cluster: server.creation.clusterID, isElecting: true),
+            for: .gate(server, attempt: attempt, electorate: server.core.preVoters))
+    }
+
+    /// Sets what must be known about the name of a cluster that has had no leader yet.
+    func setStartMode(_ mode: ClientRequest.StartCluster.Mode, of server: HostedServer) {
+        guard server.core.lastIndex == .zero else { return }
+        server.nameCheck = server.nameCheck ?? NameCheck()
+        server.nameCheck?.mode = mode
+        markDirty(server)
+    }
+
+    /// All nodes have answered, or are silent.
+    func decideGate(
+        of server: HostedServer, attempt: UInt64, electorate: [ServerUID], rivals: [ServerSummary],
+        silent: [Roster.Node]
+    ) {
+        guard !server.isDeleted, let check = server.nameCheck, check.attempt == attempt, server.core.lastIndex == .zero
+        else { return }
+        server.nameCheck?.attempt = nil
+        if let winner = rivals.first(where: { beats($0, server) }) { return giveUp(server, nameIsHeld(by: winner)) }
+        let size = server.creation.initial.members.count
+        let unknown =
+            check.mode == .chosen ? obstacle(toChosen: server.creation.clusterName, size: size, silent: silent) : nil
+        let obstacle = rivals.first.map(nameIsHeld) ?? unknown.map { FlotillaError(.clusterNotFormed, $0) }
+        server.nameCheck?.obstacle = obstacle
+        guard let obstacle else {
+            starts[server.creation.clusterID]?.silent = Set(silent.map(\.name) + unmetPeers).sorted()
+            return passGate(server, electorate: electorate)
+        }
+        server.nameCheck?.nextAttempt = now + Self.pause
+        // A client that waits is told the reason.
+        if obstacle != check.obstacle, starts[server.creation.clusterID] == nil {
+            output.events.append(.firstElectionWaits(server.creation.id, reason: obstacle.message))
+        }
+    }
+
+    /// Whether a server must give way to a rival. One that has not voted and has no entries gives way itself, if its
+    /// identity is the higher one (`giveWay`).
+    private func beats(_ rival: ServerSummary, _ server: HostedServer) -> Bool {
+        guard rival.state != .ending else { return false }
+        if rival.isEstablished { return true }
+        return rival.term > .zero && (server.core.term == .zero || rival.cluster < server.creation.clusterID)
+    }
+
+    private func passGate(_ server: HostedServer, electorate: [ServerUID]?) {
+        guard server.core.isAtGate else { return }
+        var actions = takeScratch()
+        server.core.passGate(electorate: electorate, now: now, actions: &actions)
+        perform(&actions, for: server)
+        markDirty(server)
+    }
+
+    /// Gives up a start of this node in favour of a cluster that has a majority already, if that has the lower identity.
+    func giveWay(to question: PeerMessage.NameQuestion, from peer: Peer) {
+        guard let rival = question.cluster, let server = serversByName[question.name],
+            rival < server.creation.clusterID, !server.isEstablished, server.core.term == .zero
+        else { return }
+        giveUp(
+            server,
+            FlotillaError(.clusterExists, "node \(peer.name) is starting another cluster named \(question.name)"))
+    }
+
+    /// The error for a new cluster whose name a server on some node holds.
+    func nameIsHeld(by holder: ServerSummary) -> FlotillaError {
+        let advice =
+            holder.state == .lost
+            ? "; it is lost: restore the cluster, or delete it (flotilla server delete \(holder.id))" : ""
+        return FlotillaError(.clusterExists, "node \(holder.node) already has a cluster named \(holder.name)\(advice)")
+    }
+}
