@@ -372,9 +372,19 @@ package final class World {
         case .outOfRoom: report.count("nodes without room")
         case .nodesAreEmpty: report.count("news of empty nodes")
         case .clockJumped: report.count("jumps of clocks that were noticed")
+        case .serverDamaged(let server, let reason):
+            report.count("damaged servers")
+            guard machines == nil, !computers[host].isDamaged, !errs(server, on: host) else { break }
+            fail(.recovery, "\(server) asks to be replaced, on a disk that nobody has damaged: \(reason)")
+        case .memberMoved: report.count("members moved")
+        case .moveEndedEarly: report.count("moves that ended early")
+        case .forgottenByFleet: report.count("nodes that learn that they are forgotten")
+        case .duplicateName: report.count("duplicate names")
+        case .firstElectionWaits: report.count("first elections that wait")
+        case .endRefused: report.count("ends of clusters that are refused")
         case .diskRecovered, .peerUp, .peerRefused, .peerDown, .leaderChanged, .serverStarted, .serverStopped,
             .serverDeleted, .dataNotKept, .effectDropped, .memberRefused, .roomAgain, .emptyNodeIsOutOfReach,
-            .changeRequested:
+            .changeRequested, .nodeMarked, .formatLevelTaken:
             break
         }
     }

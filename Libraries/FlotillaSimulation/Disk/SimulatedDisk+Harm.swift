@@ -39,8 +39,8 @@ extension SimulatedDisk {
     }
 
     private func loseSmallFile(using random: inout Randomness) -> String? {
-        // A doctor accepts a missing file of approvals: the first release makes none.
-        let needed = smallFiles.filter { $0.path != "/data/approved" }
+        // A doctor accepts a missing file of approvals, and a missing roster: the first release makes neither.
+        let needed = smallFiles.filter { !["/data/approved", "/data/fleet"].contains($0.path) }
         guard !needed.isEmpty else { return nil }
         let path = random.pick(needed).path
         loseFile(path)
