@@ -120,7 +120,8 @@ extension Kernel {
             NamedValue("machine_version", UInt64(server.machineVersion.rawValue)),
             NamedValue("members", UInt64(server.core.configuration.members.count)),
             NamedValue("voters", UInt64(server.core.configuration.voters.count)),
-            NamedValue("size", UInt64(server.core.configuration.size)),
+            NamedValue("intended_voters", UInt64(server.core.configuration.intendedVoters)),
+            NamedValue("open_moves", server.hasOpenMove ? 1 : 0),
             NamedValue("format_level", UInt64(server.core.configuration.formatLevel.rawValue)),
             NamedValue("members_differ", knownDifference(of: server) == nil ? 0 : 1),
             NamedValue("last_term", server.core.logTerms.lastTerm.rawValue),
@@ -135,6 +136,11 @@ extension Kernel {
             NamedValue("commit_latency_nanoseconds", server.commitClock.latest),
         ]
     }
+}
+
+extension ClusterConfiguration {
+    /// How many voters there are once all learners are promoted and the open move has ended.
+    fileprivate var intendedVoters: Int { members.count { $0.role != .nonVoter && $0.uid != move?.new } }
 }
 
 /// Metrics of the node as a whole.

@@ -151,7 +151,9 @@ extension Kernel {
             switch change {
             case .remove(let id): voter.id == id
             case .add(let node, let role): voter.id.node == node && role != .voter
-            case .move: false
+            case .move(let uid, let node):
+                server.core.configuration.move == .init(old: uid, new: voter.uid)
+                    && server.core.configuration.member(uid)?.id.node == node
             }
         }
     }

@@ -26,13 +26,18 @@ extension Kernel {
     /// How long the word of the new member counts.
     private static let reportLifetime = Duration.seconds(1)
 
-    /// Begins a move: adds a member on a node, which is to take the place of another.
+    /// Begins a move: adds a member on a node, which is to take the place of another. The member's own node cancels its move.
     func moveMember(
         _ uid: ServerUID, to node: NodeName, by leader: HostedServer
     ) throws(FlotillaError) -> (server: ServerUID, index: LogIndex) {
         try checkPermission(leader)
         let (name, members) = (leader.creation.clusterName, leader.core.configuration)
         guard let old = members.member(uid) else { throw FlotillaError(.unknownMember, "\(name) has no member \(uid)") }
+        if old.id.node == node, let move = members.move, move.old == uid, let new = members.member(move.new) {
+            // A member that is moved to where it is stays there.
+            if new.isVoter { try checkMajority(of: leader, without: new) }
+            return (uid, try change(.remove(new.uid), by: leader))
+        }
         let id = ServerID(cluster: name, node: node)
         guard !members.members.contains(where: { $0.id == id }) else {
             throw FlotillaError(.alreadyMember, "\(name) has a member on node \(node) already")

@@ -23,6 +23,11 @@ package struct Placement: Sendable {
         self.counts = counts
     }
 
+    /// The same placement, in which some nodes get no members.
+    package func without(_ others: [NodeName]) -> Placement {
+        Placement(on: nodes.filter { !others.contains($0) }, down: down, zones: zones, counts: counts)
+    }
+
     /// How many of these nodes are in the zone of another one.
     package func neighbours(of node: NodeName, among others: [NodeName]) -> Int {
         others.count { $0 != node && zones[$0] ?? "" == zones[node] ?? "" }

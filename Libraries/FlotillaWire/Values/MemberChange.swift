@@ -7,8 +7,8 @@ public enum MemberChange: Equatable, Sendable, WireCodable {
     case add(on: NodeName, MemberRole)
     /// Removes a member.
     case remove(ServerID)
-    /// Adds a member on a node in place of this one, which the leader removes once the new one works. Only for a leader
-    /// whose cluster has `FormatLevel.moves`.
+    /// Adds a member on a node in place of this one, which the leader removes once the new one works. With the
+    /// member's own node, it cancels an open move. Only for a leader whose cluster has `FormatLevel.moves`.
     case move(ServerUID, to: NodeName)
 
     public func encode(into buffer: inout ByteBuffer) {
