@@ -32,7 +32,12 @@ extension FlotillaClient {
     public func cluster<Machine: StateMachine>(
         _ name: String, machine: String? = nil, of type: Machine.Type = Machine.self
     ) throws -> ClusterClient<Machine> {
-        var cluster = cluster(try ClusterName(name), running: machine, of: type)
+        observedCluster(try ClusterName(name), running: machine)
+    }
+
+    /// A cluster whose calls have spans and timings.
+    package func observedCluster<Machine: StateMachine>(_ name: ClusterName, running machine: String?) -> ClusterClient<Machine> {
+        var cluster = cluster(name, running: machine, of: Machine.self)
         cluster.observer = companion("telemetry") { Telemetry() }.observer()
         return cluster
     }

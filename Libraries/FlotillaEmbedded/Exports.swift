@@ -18,6 +18,7 @@
 @_exported import struct FlotillaMachines.KeyValue
 @_exported import struct FlotillaMachines.Queue
 @_exported import struct FlotillaWire.AppliedEntry
+@_exported import struct FlotillaWire.ClusterID
 @_exported import struct FlotillaWire.ClusterName
 @_exported import enum FlotillaWire.CommandPriority
 @_exported import struct FlotillaWire.FlotillaError

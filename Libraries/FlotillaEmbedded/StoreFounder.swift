@@ -53,6 +53,9 @@ struct StoreFounder: Sendable {
     private func advance() async throws -> String? {
         let here = try await client.overview(at: door)
         let server = here.servers.first { $0.cluster == id && $0.state != "lost" }
+        if let server, server.machine != machine {
+            throw FlotillaError(.invalidArgument, "store \(id) has the machine \(server.machine), and not \(machine)")
+        }
         // One without a vote may have been made for a change of members that never came about.
         if let server, server.state != "nonVoter" {
             if server.state == "removed" { logger.warning("node \(here.node.name) was removed from store \(id)") }
@@ -186,8 +189,11 @@ struct StoreFounder: Sendable {
         }
         if let namesake {
             try await checkThatGone(namesake)
-            logger.notice("\(namesake.id) of store \(id) is replaced: its data is on another disk than this node's")
-            try await cluster.removeMember(namesake.id)
+            // The leaders of the store and of all other clusters replace their members then.
+            do { try await client.rebuildNode(here.name) } catch let error as FlotillaError where error.code == .invalidArgument {
+                return "the other nodes have not met this one yet: \(error.message)"
+            }
+            return "its other members replace \(namesake.id), whose data is on another disk than this node's"
         }
         try await cluster.addMember(on: here.name)
         return "its other members bring this node up to date"

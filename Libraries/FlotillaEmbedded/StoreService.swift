@@ -27,6 +27,7 @@ public final class StoreService: Service {
     /// The node. It also runs closures on the state of its state machines.
     public let node: FlotillaNode
     private let founder: StoreFounder
+    private let machines: MachineRegistry
 
     /// Creates a node. Call `run`, or have a `ServiceGroup` call it.
     ///
@@ -56,16 +57,24 @@ public final class StoreService: Service {
                 .invalidArgument,
                 "\(own) must be one of at most \(Limits.members) different addresses, not of \(addresses)")
         }
-        var configuration = NodeConfiguration(
-            name: try NodeName("\(own)".replacing(":", with: "-")), listen: own, dataDirectory: directory)
+        func name(_ address: NodeAddress) throws -> NodeName { try NodeName("\(address)".replacing(":", with: "-")) }
+        var configuration = NodeConfiguration(name: try name(own), listen: own, dataDirectory: directory)
         configuration.advertise = own
         configure(&configuration)
+        // If the program names its nodes itself, the names of the others are known only once they have answered.
+        if configuration.name == (try name(own)), configuration.peers.isEmpty {
+            configuration.peers = try all.filter { $0 != own }.map { (try name($0), $0) }
+        }
+        self.machines = machines
         guard configuration.listen.port > 0 else {
             throw FlotillaError(.invalidArgument, "a node of a store must listen on a certain port")
         }
         self.id = if let id { try ClusterName(id) } else { try Store.defaultID() }
         node = FlotillaNode(configuration: configuration, machines: machines, handlers: handlers, logger: logger)
         var client = ClientConfiguration()
+        client.logger = logger
+        // The node logs connections and leaders itself.
+        client.logger.logLevel = max(logger.logLevel, .warning)
         client.home = configuration.name
         client.certsDirectory = configuration.certsDirectoryInUse
         client.takesPlainNodes = configuration.takesPlainNodes
@@ -76,9 +85,11 @@ public final class StoreService: Service {
             own: own, all: all.sorted { $0.description < $1.description }, logger: logger)
     }
 
-    /// A client of the store's state machine, which must have this type.
+    /// A client of the store's state machine. If that has another type, all commands and queries fail with `invalidArgument`.
     public func cluster<Machine: StateMachine>(of machine: Machine.Type = Machine.self) -> ClusterClient<Machine> {
-        client.cluster(id, of: machine)
+        let names = machines.names(of: machine)
+        let name = names.contains(founder.machine) ? founder.machine : names.first ?? String(reflecting: machine)
+        return client.observedCluster(id, running: name)
     }
 
     /// A client of a store with keys and values, the default.
@@ -125,7 +136,8 @@ public final class StoreService: Service {
         }
     }
 
-    /// Waits until the store has a leader, however long that takes.
+    /// Waits until the store has a leader, and the member of this node has its vote and applies entries, however long that
+    /// takes. So a rollout that waits for this on each host never takes a second vote away. The log says what is missing.
     ///
     /// Returns early if the service group shuts down gracefully. Otherwise a server that starts after this call, such as
     /// Hummingbird with `beforeServerStarts`, would keep the whole group from ending.
@@ -138,14 +150,22 @@ public final class StoreService: Service {
     }
 
     private func pollForLeader() async throws {
-        let store = keyValue
+        var target: AppliedEntry?
+        var nextReport = ContinuousClock.now + .seconds(10)
         while true {
             // Throws once the node has ended.
             _ = try await node.address()
-            do {
-                if try await store.leader(waiting: true, timeout: .seconds(1)) != nil { return }
-            } catch is FlotillaError {
+            let obstacle: String?
+            do { obstacle = try await client.obstacleToServing(id, at: founder.door, target: &target) } catch let error
+                as FlotillaError
+            {
                 // There is no leader yet, or no store.
+                obstacle = error.message
+            }
+            guard let obstacle else { return }
+            if nextReport <= .now {
+                founder.logger.notice("store \(id) is not ready: \(obstacle)")
+                nextReport = .now + .seconds(60)
             }
             try await Task.sleep(for: .milliseconds(50))
         }

@@ -7,6 +7,7 @@ import FlotillaWire
 public struct MachineRegistry: Sendable {
     private var factories: [String: @Sendable (MachineConfiguration) throws -> sending HostedMachine] = [:]
     private var ranges: [String: ClosedRange<MachineVersion>] = [:]
+    private var types: [String: ObjectIdentifier] = [:]
     /// The machines that are known to be deterministic.
     private var proven: Set<String> = []
 
@@ -17,6 +18,7 @@ public struct MachineRegistry: Sendable {
     public mutating func register<Machine: StateMachine>(_ type: Machine.Type, as name: String) {
         proven.remove(name)
         ranges[name] = Machine.versions
+        types[name] = ObjectIdentifier(type)
         factories[name] = { MachineHost(try Machine(configuration: $0), aux: Machine.makeAux(configuration: $0)) }
     }
 
@@ -27,6 +29,7 @@ public struct MachineRegistry: Sendable {
     ) {
         proven.remove(name)
         ranges[name] = versions
+        types[name] = nil
         factories[name] = make
     }
 
@@ -39,6 +42,11 @@ public struct MachineRegistry: Sendable {
 
     /// Whether a machine is known to be deterministic.
     package func isProven(_ name: String) -> Bool { proven.contains(name) }
+
+    /// The names under which a type is registered, in alphabetical order.
+    package func names(of type: (some StateMachine).Type) -> [String] {
+        names.filter { types[$0] == ObjectIdentifier(type) }
+    }
 
     /// The versions of a machine that this node can run; `nil` if it is not registered.
     public func versions(of name: String) -> ClosedRange<MachineVersion>? { ranges[name] }

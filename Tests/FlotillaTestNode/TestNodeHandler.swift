@@ -65,7 +65,7 @@ final class TestNodeHandler: ChannelInboundHandler {
         default:
             guard let request = try ClientRequest.decode(type, body: body) else { return }
             var reactions = node.react(to: .request(request))
-            if case .listNodes = request, reactions.isEmpty {
+            if request.isNewerThanFirstRelease, reactions.isEmpty {
                 // As a node does that is too old to know the question.
                 reactions = [.respond(.error(FlotillaError(.unsupported, "frames of type \(header.type)")))]
             }
@@ -130,5 +130,15 @@ extension ClientResponse {
         var buffer = ByteBuffer()
         buffer.writeFrame(frameType, correlation: correlation) { encodeBody(into: &$0) }
         return buffer
+    }
+}
+
+extension ClientRequest {
+    /// Whether a client expects that some nodes don't know the request.
+    fileprivate var isNewerThanFirstRelease: Bool {
+        switch self {
+        case .listNodes, .fleet: true
+        default: false
+        }
     }
 }

@@ -32,6 +32,9 @@ public struct ClientConfiguration: Sendable {
     /// member on that node send messages to the client (`isLocal` of `Effects.send`), and `Replier.local` waits for
     /// that member.
     public var home: NodeName?
+    /// The identities of the clusters that are meant by some names. It is needed only for a name that several clusters have
+    /// (`FlotillaError.Code.ambiguousName`). Empty by default.
+    public var clusterIDs: [ClusterName: ClusterID] = [:]
     /// The store of the node at the endpoint. The client looks for it only there and at its members: the node may be about
     /// to join another store, whose cluster has the same name.
     package var ownStore: ClusterName?

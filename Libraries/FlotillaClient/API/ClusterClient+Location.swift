@@ -17,12 +17,12 @@ extension ClusterClient {
         repeat {
             let first = try await candidates(among: client.connectedNodes(deadline))
             answers = await askAll(first, waiting: waiting, deadline)
-            if let best = Self.best(of: answers), best.leader != nil { return best }
+            if let best = try await best(of: answers), best.leader != nil { return best }
             let others = try await (isOwnStore ? [] : client.reachableNodes(deadline)).filter { node in
                 !first.contains { $0.node.id == node.node.id }
             }
             answers += await askAll(others, waiting: waiting, deadline)
-            if let best = Self.best(of: answers) {
+            if let best = try await best(of: answers) {
                 if best.leader != nil || !waiting { return best }
             } else if !answers.isEmpty, answers.allSatisfy(\.hasNoMember) {
                 throw FlotillaError(.unknownCluster, try await reasons(of: answers))
@@ -49,8 +49,12 @@ extension ClusterClient {
     }
 
     /// The answer with the latest term. Answers that name a leader take precedence.
-    private static func best(of answers: [LocationAnswer]) -> Located? {
-        answers.compactMap { try? $0.result.get() }.max { left, right in
+    private func best(of answers: [LocationAnswer]) async throws(FlotillaError) -> Located? {
+        let found = answers.compactMap { answer in (try? answer.result.get()).map { (address: answer.address, located: $0) } }
+        let meant: [Located] = try await client.onLoop { [name] core, complete in
+            complete(Result { () throws(FlotillaError) in try core.choose(among: found, of: core.cluster(name)) })
+        }
+        return meant.max { left, right in
             left.leader == nil ? right.leader != nil || left.term < right.term : left.term < right.term
         }
     }
@@ -81,7 +85,7 @@ extension ClusterClient {
         return await withTaskGroup(of: LocationAnswer.self) { group in
             for (address, node) in nodes {
                 group.addTask {
-                    LocationAnswer(node: node.name, result: await locate(request, at: address, deadline))
+                    LocationAnswer(node: node.name, address: address, result: await locate(request, at: address, deadline))
                 }
             }
             var answers: [LocationAnswer] = []
@@ -99,7 +103,10 @@ extension ClusterClient {
         do throws(FlotillaError) {
             let response = try await client.send(request, to: address, deadline)
             guard case .located(let located) = response else { throw response.unexpected }
-            return .success(located)
+            guard let wanted = client.configuration.clusterIDs[name], wanted != located.cluster else {
+                return .success(located)
+            }
+            return .failure(FlotillaError(.unknownCluster, "cluster \(name) at \(address) is not \(wanted)"))
         } catch {
             return .failure(error)
         }
@@ -109,6 +116,7 @@ extension ClusterClient {
 /// The answer of a node to the question where a cluster is.
 private struct LocationAnswer: Sendable {
     var node: NodeName
+    var address: NodeAddress
     var result: Result<Located, FlotillaError>
 
     /// Whether the node hosts no member of the cluster.

@@ -95,6 +95,26 @@ extension ClusterClient {
         try await change(.remove(server), waiting: waiting, timeout: timeout)
     }
 
+    /// Begins to move a member to another node, and returns once the new member is added.
+    ///
+    /// The leader goes on by itself: it gives the new member its vote once that has applied the log, and then removes the
+    /// old one. `members` shows the open move. The old member's data stays on its node. A move to the member's own node
+    /// cancels its open move.
+    ///
+    /// - Throws: `FlotillaError`. Nothing was changed: `unknownMember` once the member's removal is committed;
+    ///   `alreadyMember` if the node has a member; `clusterChangeNotPermitted` while another change or move is open; `refused`
+    ///   if the node is leaving; `unsupported` while the cluster's format level records no moves. The change may still be
+    ///   committed: `outcomeUnknown`.
+    @discardableResult
+    public func moveMember(_ member: ServerUID, to node: NodeName, timeout: Duration? = nil) async throws -> MemberChanged {
+        let deadline = client.deadline(timeout)
+        // A leader of an earlier release would take the request for a broken frame.
+        guard try await members(timeout: timeout).configuration.formatLevel >= .moves else {
+            throw FlotillaError(.unsupported, "\(name) records no moves before the upgrade of its nodes is finished")
+        }
+        return try await change(.move(member, to: node), waiting: true, timeout: client.timeLeft(until: deadline))
+    }
+
     /// Waits until a promotable member has become a voter.
     ///
     /// - Parameter member: the identity that `addMember` returned.
@@ -118,6 +138,7 @@ extension ClusterClient {
 
     private func change(_ change: MemberChange, waiting: Bool, timeout: Duration?) async throws -> MemberChanged {
         let deadline = client.deadline(timeout)
+        _ = try await locateForChange(deadline)
         var pauses = BackOff(minimum: client.configuration.minimumBackOff.timeAmount, maximum: .milliseconds(500))
         while true {
             let response = try await askLeader(deadline, once: true) { leader in

@@ -8,12 +8,14 @@ extension FlotillaClient {
     /// By then, members on nodes that are up have usually been deleted. A node that is down deletes its member when it
     /// is back. Another cluster of the same name can be started at once.
     ///
-    /// The client asks the current leader until the deadline. A cluster that is gone after it was asked counts as deleted,
-    /// so the call can be repeated.
+    /// The client asks the current leader until the deadline. If an answer is lost, it asks the members' nodes
+    /// whether they have stored the end of this very cluster.
     ///
     /// - Throws: `FlotillaError`:
     ///   - `unknownCluster` if no node that can be reached hosts a member, and this call has not asked for the deletion
     ///     yet.
+    ///   - `refused` if all servers that can be reached are stopped or lost.
+    ///   - `ambiguousName` if several clusters have the name.
     ///   - `noLeader`, `transferring` or `unreachable` if no leader could be asked before the deadline. Nothing was
     ///     deleted.
     ///   - `timeout` if a leader was asked, but did not confirm it in time. The cluster may still be deleted.
@@ -21,7 +23,11 @@ extension FlotillaClient {
     ///   `CancellationError` if the task is cancelled between two attempts. The cluster may still be deleted then, too.
     public func deleteCluster(_ name: ClusterName, timeout: Duration? = nil) async throws {
         var attempt = Deletion(name: name, deadline: deadline(timeout))
-        try await refuseIfUnknown(name, attempt.deadline)
+        do { try await refuseIfUnknown(name, attempt.deadline) } catch let error as FlotillaError
+            where error.code == .unknownCluster
+        {
+            throw await refusalOfIdleCluster(name, attempt.deadline) ?? error
+        }
         while try await !tryToDelete(&attempt) { try await pause(before: attempt.deadline) }
     }
 
@@ -49,6 +55,19 @@ extension FlotillaClient {
         }
     }
 
+    /// The error for a cluster without a running server, if some server still holds its name.
+    private func refusalOfIdleCluster(_ name: ClusterName, _ deadline: NIODeadline) async -> FlotillaError? {
+        // Without an answer, the error of the nodes that were asked before stands.
+        guard case .search(let search)? = try? await askAnyNode(.findCluster(name, size: 0), deadline),
+            let holder = search.holder, holder.state == .stopped || holder.state == .lost,
+            holder.cluster == configuration.clusterIDs[name] ?? holder.cluster
+        else { return nil }
+        return FlotillaError(
+            .refused,
+            "no server of cluster \(name) runs, and \(holder.id) is \(holder.state): start the servers, or delete each "
+                + "(flotilla server delete)")
+    }
+
     /// The state of a call to `deleteCluster`.
     private struct Deletion {
         let name: ClusterName
@@ -74,21 +93,24 @@ extension FlotillaClient {
     private func tryToDelete(_ attempt: inout Deletion) async throws(FlotillaError) -> Bool {
         let deadline = attempt.deadline
         do throws(FlotillaError) {
-            if attempt.mayHappen, let found = attempt.found, await isGone(found, attempt) { return true }
+            if attempt.mayHappen, let found = attempt.found, await isDeleted(found, attempt) { return true }
             // If the cluster may be gone already, there may never be a leader again.
             let patience = attempt.mayHappen ? min(deadline, .now() + Self.searchTime) : deadline
-            let located: Located = try await onLoop { [name = attempt.name] core, complete in
-                core.waitForLeader(of: name, deadline: patience, complete: complete)
+            let located = try await cluster(attempt.name, of: Counter.self).locateForChange(patience)
+            if let meant = attempt.found?.cluster, meant != located.cluster {
+                throw FlotillaError(.unknownCluster, "the cluster that was named \(attempt.name) is not found any more")
             }
-            if let meant = attempt.found?.cluster, meant != located.cluster { return true }
             attempt.found = located
             guard let leader = located.leader, let member = located.configuration.member(leader) else {
                 throw FlotillaError(.noLeader, "the leader of \(attempt.name) is no member of it")
             }
             return try await askToDelete(&attempt, leader, at: member.address)
         } catch {
-            if attempt.mayHappen, error.code == .unknownCluster || error.code == .deleted { return true }
-            guard error.isWorthRetrying || error.code == .timeout, deadline > .now() else {
+            // Only a server that has stored the end says this.
+            if error.code == .deleted { return true }
+            // That no server answers for the cluster proves nothing: they may all be stopped.
+            let isOpen = attempt.mayHappen && error.code == .unknownCluster
+            guard error.isWorthRetrying || error.code == .timeout || isOpen, deadline > .now() else {
                 throw attempt.expired(error)
             }
             return false
@@ -98,28 +120,17 @@ extension FlotillaClient {
     /// The limit for a single question once the cluster may be gone.
     private static let searchTime = TimeAmount.seconds(1)
 
-    /// Whether a majority of the members' nodes say that they do not host the cluster any more. A single node might
-    /// only have lost its disk.
-    private func isGone(_ found: Located, _ attempt: Deletion) async -> Bool {
-        let addresses = found.configuration.members.map(\.address)
+    /// Whether the node of some member has stored the end of the cluster. A node of an earlier release can't say.
+    private func isDeleted(_ found: Located, _ attempt: Deletion) async -> Bool {
         let deadline = min(attempt.deadline, .now() + Self.searchTime)
-        let request = ClientRequest.locate(cluster: attempt.name, waits: false, timeoutMilliseconds: 0)
-        let gone = await withTaskGroup(of: Bool.self) { group in
-            for address in addresses {
+        return await withTaskGroup(of: Bool.self) { group in
+            for member in found.configuration.members {
                 group.addTask {
-                    do throws(FlotillaError) {
-                        guard case .located(let other) = try await self.send(request, to: address, deadline) else {
-                            return false
-                        }
-                        return other.cluster != found.cluster
-                    } catch {
-                        return error.code == .unknownCluster
-                    }
+                    (try? await self.inspect(attempt.name, found.cluster, at: member.address, deadline))?.isDeleted ?? false
                 }
             }
-            return await group.reduce(0) { $1 ? $0 + 1 : $0 }
+            return await group.contains(true)
         }
-        return gone > addresses.count / 2
     }
 
     private func askToDelete(

@@ -6,6 +6,8 @@ extension FlotillaClient {
     /// Starts a cluster with one member on each of the given nodes, and returns once it has a leader. The client
     /// repeats the request if it fails; the cluster is still started only once.
     ///
+    /// It fails if any node that answers has a cluster of this name. Nodes that don't answer are only reported.
+    ///
     /// - Parameters:
     ///   - machine: the name of the state machine, as registered at the nodes.
     ///   - settings: the encoded configuration of the state machine.
@@ -17,6 +19,16 @@ extension FlotillaClient {
     public func startCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), nodes: [NodeName],
         timeout: Duration? = nil
+    ) async throws -> ClusterStarted {
+        try await startCluster(name, machine: machine, settings: settings, on: nodes, .named, deadline(timeout))
+    }
+
+    /// - Parameters:
+    ///   - up: the nodes that are known to be up, of which one is asked; empty if that is not known.
+    ///   - cluster: the identity of a start that is to go on; `nil` for a new one.
+    func startCluster(
+        _ name: ClusterName, machine: String, settings: ByteBuffer, on nodes: [NodeName], up: [NodeName] = [],
+        resuming cluster: ClusterID? = nil, _ mode: ClientRequest.StartCluster.Mode, _ deadline: NIODeadline
     ) async throws -> ClusterStarted {
         guard !nodes.isEmpty, nodes.count <= Limits.members else {
             throw FlotillaError(
@@ -30,29 +42,30 @@ extension FlotillaClient {
             )
         }
         var generator = SystemRandomNumberGenerator()
-        let cluster = ClusterID.random(using: &generator)
-        let request = ClientRequest.StartCluster(
-            cluster: cluster, name: name, machine: machine, machineConfiguration: settings, nodes: nodes,
-            timeoutMilliseconds: 0)
+        var request = ClientRequest.StartCluster(
+            cluster: cluster ?? .random(using: &generator), name: name, machine: machine, machineConfiguration: settings,
+            nodes: nodes, timeoutMilliseconds: 0)
+        request.mode = mode
+        let able = nodes.filter(up.contains)
         var mayRun = false
-        do { return try await start(request, deadline(timeout), mayRun: &mayRun) } catch {
+        do { return try await start(request, by: able.isEmpty ? nodes : able, deadline, mayRun: &mayRun) } catch {
             guard mayRun, error.saysNotDone else { throw error }
             throw FlotillaError(.outcomeUnknown, "cluster \(name) may be running or not: \(error.reasonOfEnd)")
         }
     }
 
-    /// Asks nodes to start a cluster until one has done it.
+    /// Asks some of its nodes to start a cluster until one has done it.
     ///
     /// - Parameter mayRun: is set once a request may have started the cluster without an answer.
     private func start(
-        _ request: ClientRequest.StartCluster, _ deadline: NIODeadline, mayRun: inout Bool
+        _ request: ClientRequest.StartCluster, by coordinators: [NodeName], _ deadline: NIODeadline, mayRun: inout Bool
     ) async throws -> ClusterStarted {
         var request = request
         let nodes = request.nodes
         // The asked node has its own member elected, so different nodes are asked for different clusters. For the same
         // name it is the same node, since only that one knows the outcome of an earlier request.
         var turn = request.name.description.utf8.reduce(0) { ($0 &* 31 &+ Int($1)) & 0xffff }
-        let members = nodes.sorted()
+        let members = coordinators.sorted()
         while true {
             let wanted = members[turn % members.count]
             let connected = try await reachableNodes(deadline, wanting: wanted)
@@ -130,86 +143,6 @@ extension FlotillaClient {
             var failures: [ServerID: FlotillaError] = [:]
             for await (server, failure) in group { failures[server] = failure }
             return failures
-        }
-    }
-
-    /// Lists the clusters of all nodes that answer, in order of their names. Use `clusterList` to learn which nodes did
-    /// not answer.
-    public func clusters(timeout: Duration? = nil) async throws -> [ClusterPage.Cluster] {
-        try await clusterList(timeout: timeout).clusters
-    }
-
-    /// Lists the clusters of all nodes that answer, in order of their names, and these nodes.
-    ///
-    /// - Throws: `FlotillaError` if no node has answered.
-    public func clustersAndSources(
-        timeout: Duration? = nil
-    ) async throws -> (clusters: [ClusterPage.Cluster], nodes: Set<NodeName>) {
-        let list = try await clusterList(timeout: timeout)
-        return (list.clusters, list.nodes)
-    }
-
-    /// The clusters of a fleet, and the nodes that are missing from the list.
-    public struct ClusterList: Sendable {
-        /// The clusters, in order of their names.
-        public var clusters: [ClusterPage.Cluster]
-        /// The nodes that have answered.
-        public var nodes: Set<NodeName>
-        /// The nodes that have not. Clusters whose members are all on these nodes are missing.
-        public var silent: [SilentNode]
-    }
-
-    /// Lists the clusters of the whole fleet: of the endpoints, and of all nodes that these know.
-    ///
-    /// - Throws: `FlotillaError` if no node has answered.
-    public func clusterList(timeout: Duration? = nil) async throws -> ClusterList {
-        let deadline = deadline(timeout)
-        let (connected, missing) = try await wholeFleet(deadline)
-        // All at the same time, so a node that does not answer delays no other.
-        let answers = await withTaskGroup(of: Answer.self) { group in
-            for (place, node) in connected.enumerated() {
-                group.addTask {
-                    do {
-                        let clusters = try await self.clusters(at: node.address, deadline)
-                        return Answer(place: place, node: node.node.name, clusters: .success(clusters))
-                    } catch { return Answer(place: place, node: node.node.name, clusters: .failure(error)) }
-                }
-            }
-            return await group.reduce(into: []) { $0.append($1) }.sorted { $0.place < $1.place }
-        }
-        var found: [ClusterID: ClusterPage.Cluster] = [:]
-        var nodes: Set<NodeName> = []
-        var silent = missing
-        for answer in answers {
-            switch answer.clusters {
-            case .success(let clusters):
-                nodes.insert(answer.node)
-                for cluster in clusters where found[cluster.id]?.leader == nil { found[cluster.id] = cluster }
-            case .failure(let error):
-                let reason = (error as? FlotillaError)?.message ?? "\(error)"
-                silent.append(
-                    SilentNode(name: answer.node, address: connected[answer.place].address, reason: reason))
-            }
-        }
-        if nodes.isEmpty, let first = answers.first { _ = try first.clusters.get() }
-        let clusters = found.values.sorted { $0.name == $1.name ? $0.id < $1.id : $0.name < $1.name }
-        return ClusterList(clusters: clusters, nodes: nodes, silent: silent)
-    }
-
-    /// The answer of a node that was asked for its clusters.
-    private struct Answer: Sendable {
-        var place: Int
-        var node: NodeName
-        var clusters: Result<[ClusterPage.Cluster], any Error>
-    }
-
-    func clusters(at address: NodeAddress, _ deadline: NIODeadline) async throws -> [ClusterPage.Cluster] {
-        var clusters: [ClusterPage.Cluster] = []
-        while true {
-            let response = try await send(.listClusters(after: clusters.last?.name), to: address, deadline)
-            guard case .clusters(let page) = response else { throw response.unexpected }
-            clusters += page.clusters
-            guard page.more, !page.clusters.isEmpty else { return clusters }
         }
     }
 }

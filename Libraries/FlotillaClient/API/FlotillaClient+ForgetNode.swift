@@ -4,14 +4,24 @@ import NIOCore
 extension FlotillaClient {
     /// Has all nodes forget a node that will never return. They don't connect to it, list it or wait for it any more.
     ///
-    /// This is refused while the node is up or has a member of any cluster. If the node returns after all, the others
-    /// refuse it until it is started with an empty data directory. If a node has come back with a new disk, only its
-    /// old identity is forgotten.
+    /// This is refused while the node is up or has a member of any cluster. It is also refused unless the node was
+    /// decommissioned or its disk was replaced: it may have clusters that no other node knows. If the node returns after
+    /// all, it serves nothing until it is started with an empty data directory. If a node has come back with a new disk,
+    /// only its old identity is forgotten.
     ///
-    /// - Returns: the nodes that did not answer and still know the node. Repeat the call when they are back.
+    /// - Returns: the nodes that did not answer and can't learn it from the others. Repeat the call when they are back.
     /// - Throws: `FlotillaError` with `refused` and the reason, or with `invalidArgument` if the node is up or unknown.
     @discardableResult
     public func forgetNode(_ name: NodeName, timeout: Duration? = nil) async throws -> [SilentNode] {
+        try await forgetNode(name, isForced: false, timeout: timeout)
+    }
+
+    /// As `forgetNode(_:timeout:)`.
+    ///
+    /// - Parameter isForced: whether to forget a node that has never shown that it is empty. Clusters that only it has are
+    ///   lost.
+    @discardableResult
+    public func forgetNode(_ name: NodeName, isForced: Bool, timeout: Duration? = nil) async throws -> [SilentNode] {
         let deadline = deadline(timeout)
         let (connected, silent) = try await wholeFleet(deadline)
         let addresses = connected.map(\.address)
@@ -29,7 +39,14 @@ extension FlotillaClient {
             }
         }
         if nodes.isEmpty, let refusal { throw refusal }
+        let roster = try await roster(deadline) ?? Roster()
         for isTrial in [true, false] {
+            if !isTrial, !isForced, nodes.contains(where: { roster[$0]?.mark.mayHaveServers == true }) {
+                throw FlotillaError(
+                    .refused,
+                    "node \(name) has not shown that it is empty, and may have clusters that no other node knows. Start it "
+                        + "and run 'flotilla node decommission \(name)'. If it is gone for good, add --force")
+            }
             for address in addresses {
                 let request = ClientRequest.forgetNode(
                     name, nodes.sorted(), isTrial: isTrial, timeoutMilliseconds: deadline.millisecondsLeft)
@@ -41,7 +58,7 @@ extension FlotillaClient {
             core.forget(name)
             complete(.success(()))
         }
-        return silent.filter { $0.name != name }
+        return roster.withoutRoster(silent.filter { $0.name != name })
     }
 
     private func ask(

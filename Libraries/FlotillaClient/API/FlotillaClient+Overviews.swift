@@ -11,29 +11,9 @@ extension FlotillaClient {
     ) async throws -> (nodes: [NodeOverview], silent: [SilentNode]) {
         let deadline = deadline(timeout)
         let fleet = try await wholeFleet(deadline)
-        var nodes: [NodeOverview] = []
-        var silent = fleet.silent
-        // All at the same time, so a node that does not answer delays no other.
-        await withTaskGroup(of: Answer.self) { group in
-            for (address, node) in fleet.connected {
-                group.addTask {
-                    do { return .overview(try await self.overview(at: address, deadline)) } catch {
-                        return .silence(SilentNode(name: node.name, address: address, reason: error.reasonOfEnd))
-                    }
-                }
-            }
-            for await answer in group {
-                switch answer {
-                case .overview(let overview): nodes.append(overview)
-                case .silence(let node): silent.append(node)
-                }
-            }
-        }
-        return (nodes.sorted { $0.node.name < $1.node.name }, silent)
-    }
-
-    private enum Answer: Sendable {
-        case overview(NodeOverview)
-        case silence(SilentNode)
+        let answers = await askEach(fleet.connected) { try await self.overview(at: $0, deadline) }
+        return (
+            answers.compactMap(\.value).sorted { $0.node.name < $1.node.name }, fleet.silent + answers.compactMap(\.silence)
+        )
     }
 }

@@ -73,6 +73,34 @@ extension FlotillaClient {
         try await control(server, .delete, timeout)
     }
 
+    /// Deletes the server with an identity, and no other one that has the name. Otherwise as `deleteServer(_:timeout:)`.
+    ///
+    /// A node before release 0.3 goes by the name.
+    public func deleteServer(_ server: ServerID, uid: ServerUID, timeout: Duration? = nil) async throws {
+        try await control(server, uid: uid, .delete, timeout)
+    }
+
+    /// Lists the servers that a node has under a name: one that runs or is stopped, and lost ones.
+    ///
+    /// - Returns: `nil` from a node before release 0.3.
+    public func servers(named server: ServerID, timeout: Duration? = nil) async throws -> [ServerSummary]? {
+        let deadline = deadline(timeout)
+        let address = try await address(of: server.node, deadline)
+        return try await inspect(try ClusterName(server.name), at: address, of: server.node, deadline)?.servers
+    }
+
+    /// Asks a node for its servers of a name, and whether a cluster is deleted; `nil` from a node of an earlier release.
+    func inspect(
+        _ name: ClusterName, _ cluster: ClusterID? = nil, at address: NodeAddress, of node: NodeName? = nil,
+        _ deadline: NIODeadline
+    ) async throws -> ServerPage? {
+        guard let response = try await ask(.inspectCluster(name, cluster), at: address, of: node, deadline) else {
+            return nil
+        }
+        guard case .fleet(.servers(let page)) = response else { throw response.unexpected }
+        return page
+    }
+
     /// Makes a server the only member of its cluster, for when the majority is lost for good.
     ///
     /// **This is unsafe.** Acknowledged commands that are not in this server's log are lost, and unacknowledged ones
@@ -82,6 +110,11 @@ extension FlotillaClient {
     ///   `halted` if its state machine has failed, or `unreachable` if its node can't be reached.
     public func shrinkCluster(to server: ServerID, timeout: Duration? = nil) async throws {
         try await control(server, .shrink, timeout)
+    }
+
+    /// As `shrinkCluster(to:timeout:)`, for the server with an identity only.
+    public func shrinkCluster(to server: ServerID, uid: ServerUID, timeout: Duration? = nil) async throws {
+        try await control(server, uid: uid, .shrink, timeout)
     }
 
     /// Removes a member from its cluster, and stops its server once that is committed. The server's data stays on its
@@ -95,7 +128,7 @@ extension FlotillaClient {
     ///   `outcomeUnknown` if its node can't be reached or the task is cancelled.
     @discardableResult
     public func leaveAndStop(_ server: ServerID, timeout: Duration? = nil) async throws -> MemberChanged? {
-        try await leave(server, timeout, toBe: "stopped") { try await stopServer(server, timeout: $0) }
+        try await leave(server, timeout, .stop, toBe: "stopped")
     }
 
     /// Removes a member from its cluster, and deletes its server once that is committed.
@@ -108,19 +141,39 @@ extension FlotillaClient {
     ///   `outcomeUnknown` if its node can't be reached or the task is cancelled.
     @discardableResult
     public func leaveAndDelete(_ server: ServerID, timeout: Duration? = nil) async throws -> MemberChanged? {
-        try await leave(server, timeout, toBe: "deleted") { try await deleteServer(server, timeout: $0) }
+        try await leave(server, timeout, .delete, toBe: "deleted")
     }
 
     private func leave(
-        _ server: ServerID, _ timeout: Duration?, toBe word: String, _ end: (Duration) async throws -> Void
+        _ server: ServerID, _ timeout: Duration?, _ action: ServerControl, toBe word: String
     ) async throws -> MemberChanged? {
         let deadline = deadline(timeout)
         let cluster = self.cluster(try ClusterName(server.name), of: Counter.self)
-        var changed: MemberChanged?
-        do { changed = try await cluster.removeMember(server, timeout: timeout) } catch let error as FlotillaError
-            where error.code == .unknownMember
-        {}
-        do { try await end(timeLeft(until: deadline)) } catch {
+        let meant = try await cluster.locateForChange(deadline).cluster
+        func remove() async throws -> MemberChanged? {
+            do { return try await cluster.removeMember(server, timeout: timeLeft(until: deadline)) } catch let error
+                as FlotillaError where error.code == .unknownMember
+            { return nil }
+        }
+        var changed = try await remove()
+        let found: [ServerSummary]?
+        do { found = try await servers(named: server, timeout: timeLeft(until: deadline)) } catch {
+            throw halfDone(error, server, word)
+        }
+        let own = found?.filter { $0.cluster == meant }
+        if changed == nil, own?.isEmpty == true, let other = found?.first {
+            throw FlotillaError(
+                .unknownMember, "\(server) is no member of cluster \(meant), but a server of \(other.cluster); it stays"
+            )
+        }
+        // Somebody may have added a member there since the leader said that there is none.
+        if changed == nil, own?.contains(where: \.isAlive) == true { changed = try await remove() }
+        let ended = own?.filter { changed == nil || $0.uid == changed?.member || !$0.isAlive }
+        do {
+            for uid in ended?.map(\.uid) ?? [nil] {
+                try await control(server, uid: uid, action, timeLeft(until: deadline))
+            }
+        } catch {
             // The node has no such server: either it was never started there, or it is deleted already.
             if (error as? FlotillaError)?.code == .unknownServer { return changed }
             throw halfDone(error, server, word)
@@ -136,15 +189,24 @@ extension FlotillaClient {
             "\(server) is no member any more, but its server was not \(word); try again: \(error.reasonOfEnd)")
     }
 
-    private func control(_ server: ServerID, _ action: ServerControl, _ timeout: Duration?) async throws {
+    /// - Parameter uid: the only server that is meant; `nil` for the one that has the name.
+    private func control(
+        _ server: ServerID, uid: ServerUID? = nil, _ action: ServerControl, _ timeout: Duration?
+    ) async throws {
         let deadline = deadline(timeout)
         let cluster = try ClusterName(server.name)
         let address = try await address(of: server.node, deadline)
         while true {
-            let request = ClientRequest.controlServer(
-                cluster, action, timeoutMilliseconds: deadline.millisecondsLeft)
+            let time = deadline.millisecondsLeft
             do throws(FlotillaError) {
-                let response = try await send(request, to: address, of: server.node, deadline)
+                var exact: ClientResponse?
+                if let uid {
+                    let request = FleetRequest.controlServer(cluster, uid, action, timeoutMilliseconds: time)
+                    exact = try await ask(request, at: address, of: server.node, deadline)
+                }
+                let byName = ClientRequest.controlServer(cluster, action, timeoutMilliseconds: time)
+                let response =
+                    if let exact { exact } else { try await send(byName, to: address, of: server.node, deadline) }
                 guard case .done = response else { throw response.unexpected }
                 return
             } catch {

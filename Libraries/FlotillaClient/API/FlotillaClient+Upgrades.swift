@@ -10,7 +10,8 @@ extension FlotillaClient {
         try await upgradeStatus(deadline(timeout))
     }
 
-    /// Approves, on all nodes, the versions that all of them can run. Clusters then upgrade to these, and no node can
+    /// Approves, on all nodes, the versions that all of them can run, and the highest format level. Clusters then upgrade
+    /// to these, and no node can
     /// go back to an earlier release.
     ///
     /// - Parameter isForced: whether to leave out nodes that don't answer or run older code. Clusters with a member
@@ -32,52 +33,29 @@ extension FlotillaClient {
         for node in ready {
             let response = try await send(.approveVersions(approved), to: node.address, of: node.name, deadline)
             guard case .done = response else { throw response.unexpected }
+            // A node of an earlier release has no format levels.
+            _ = try await ask(.approveFormatLevel(.highest), at: node.address, of: node.name, deadline)
         }
         return (approved, leftOut)
     }
 
     private func upgradeStatus(_ deadline: NIODeadline) async throws -> UpgradeStatus {
         let (connected, missing) = try await wholeFleet(deadline)
-        // All at the same time, so a node that does not answer delays no other.
-        let answers = await withTaskGroup(of: Answer.self) { group in
-            for (place, node) in connected.enumerated() {
-                group.addTask {
-                    let name = node.node.name
-                    do {
-                        let versions = try await self.versions(at: node.address, deadline)
-                        let clusters = try await self.clusters(at: node.address, deadline)
-                        let told = UpgradeStatus.Node(name: name, address: node.address, versions: versions)
-                        return Answer(place: place, result: .success((told, clusters)))
-                    } catch { return Answer(place: place, result: .failure(error)) }
-                }
-            }
-            return await group.reduce(into: []) { $0.append($1) }.sorted { $0.place < $1.place }
+        let answers = await askEach(connected) { address in
+            (versions: try await self.versions(at: address, deadline), clusters: try await self.clusters(at: address, deadline))
         }
         var nodes: [UpgradeStatus.Node] = []
         var clusters: [ClusterID: ClusterPage.Cluster] = [:]
-        var silent = missing
         for answer in answers {
-            switch answer.result {
-            case .success((let node, let hosted)):
-                nodes.append(node)
-                // Keeps the highest version that a member runs: others may lag behind, or have halted.
-                for cluster in hosted where clusters[cluster.id].map({ $0.isBehind(cluster) }) ?? true {
-                    clusters[cluster.id] = cluster
-                }
-            case .failure(let error):
-                let node = connected[answer.place]
-                let reason = (error as? FlotillaError)?.message ?? "\(error)"
-                silent.append(SilentNode(name: node.node.name, address: node.address, reason: reason))
+            guard let (versions, hosted) = answer.value else { continue }
+            nodes.append(UpgradeStatus.Node(name: answer.node.name, address: answer.address, versions: versions))
+            // Keeps the highest version that a member runs: others may lag behind, or have halted.
+            for cluster in hosted where clusters[cluster.id].map({ $0.isBehind(cluster) }) ?? true {
+                clusters[cluster.id] = cluster
             }
         }
         if nodes.isEmpty, let first = answers.first { _ = try first.result.get() }
-        return UpgradeStatus(nodes: nodes, clusters: Array(clusters.values), silent: silent)
-    }
-
-    /// The answer of a node that was asked for its versions and clusters.
-    private struct Answer: Sendable {
-        var place: Int
-        var result: Result<(UpgradeStatus.Node, [ClusterPage.Cluster]), any Error>
+        return UpgradeStatus(nodes: nodes, clusters: Array(clusters.values), silent: missing + answers.compactMap(\.silence))
     }
 
     /// The versions that a node can run; `nil` from a node of the first release.

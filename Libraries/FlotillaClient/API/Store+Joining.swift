@@ -1,5 +1,6 @@
 import FlotillaMachines
 import FlotillaWire
+import Logging
 import NIOCore
 
 extension Store {
@@ -74,6 +75,15 @@ extension Store {
             // In a task of its own, so that a cancelled caller does not leave a member behind that does not exist.
             try await Task { try await restore(own, after: error, at: other) }.value
             throw error
+        }
+        if let listed, listed.nodeID != node.id { await rebuildOtherMembers() }
+    }
+
+    /// Has the other clusters replace the members that this node had on its earlier disk. The store is joined in any case.
+    private func rebuildOtherMembers() async {
+        do { try await client.rebuildNode(node.name) } catch {
+            client.configuration.logger.warning(
+                "members on the earlier disk of \(node.name) are not replaced: \(error)")
         }
     }
 

@@ -86,16 +86,23 @@ public struct Store: Sendable {
         do {
             try await client.startServer(server, timeout: timeout)
         } catch let error as FlotillaError where error.code == .alreadyStarted {
+            // The node may have ended in the middle of an earlier start, which goes on only for a request.
+            let found = try await client.inspect(id, at: node.address, deadline)?.servers.first
+            if let found, !found.isEstablished, found.configuration.members.count == 1 {
+                try await begin(machine: machine, settings: settings, resuming: found.cluster, deadline)
+            }
         } catch let error as FlotillaError where error.code == .unknownServer {
             try await begin(machine: machine, settings: settings, deadline)
         }
         return try await waitForLeader(timeout: client.timeLeft(until: deadline))
     }
 
-    private func begin(machine: String, settings: ByteBuffer, _ deadline: NIODeadline) async throws {
+    private func begin(
+        machine: String, settings: ByteBuffer, resuming cluster: ClusterID? = nil, _ deadline: NIODeadline
+    ) async throws {
         do {
             _ = try await client.startCluster(
-                id, machine: machine, settings: settings, nodes: [node.name], timeout: client.timeLeft(until: deadline))
+                id, machine: machine, settings: settings, on: [node.name], resuming: cluster, .private, deadline)
         } catch let error as FlotillaError where error.code == .clusterExists {
             // Another caller has started it in the meantime.
         }

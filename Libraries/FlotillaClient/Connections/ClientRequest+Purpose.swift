@@ -16,6 +16,7 @@ extension ClientRequest {
         case .takeSnapshot: "for a snapshot"
         case .changeMembers(_, .add(let node, _), _, _): "to add a member on node \(node)"
         case .changeMembers(_, .remove(let server), _, _): "to remove \(server)"
+        case .changeMembers(_, .move(_, let node), _, _): "to move a member to node \(node)"
         case .openSession: "for a session"
         case .keepSessions, .endSessions: "to keep or to end sessions"
         case .auxCommand: "something of the member's own"
@@ -30,6 +31,7 @@ extension ClientRequest {
         case .readEntry(_, let index, _): "for entry \(index)"
         case .startServer(let request): "to start a server of cluster \(request.name)"
         case .archive: "for what an archive needs"
+        case .fleet(let request): request.purpose
         }
     }
 
@@ -41,6 +43,21 @@ extension ClientRequest {
         case .awaitApplied: error.code == .outcomeUnknown
         case .changeMembers: error.code == .unreachable
         default: false
+        }
+    }
+}
+
+extension FleetRequest {
+    fileprivate var purpose: String {
+        switch self {
+        case .findCluster(let name, _): "whether there is a cluster \(name)"
+        case .listServers: "for its clusters"
+        case .inspectCluster(let name, _): "for its servers of cluster \(name)"
+        case .readRoster: "for the roster"
+        case .markNode(_, let mark, _): "to mark a node as \(mark)"
+        case .drainNode(let isDrained): isDrained ? "to take no leaders" : "to take leaders again"
+        case .controlServer(let name, _, let action, _): "to \(action.verb) its server of cluster \(name)"
+        case .approveFormatLevel(let level): "to approve format level \(level)"
         }
     }
 }

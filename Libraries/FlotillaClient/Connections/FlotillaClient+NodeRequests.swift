@@ -81,6 +81,54 @@ extension FlotillaClient {
         }
     }
 
+    /// Sends a request to whichever connected node answers it first, and again if the connections are lost.
+    ///
+    /// - Returns: `nil` if the nodes have an earlier release, which does not know the request.
+    func askAnyNode(_ request: FleetRequest, _ deadline: NIODeadline) async throws -> FleetResponse? {
+        while true {
+            _ = try await connectedNodes(deadline)
+            do throws(FlotillaError) {
+                return try await onLoop { core, complete in
+                    core.sendToAnyNode(.fleet(request), deadline: deadline, complete: complete)
+                }.fleet()
+            } catch {
+                if error.code == .unsupported { return nil }
+                guard error.code == .unreachable || error.code == .outcomeUnknown, deadline > .now() else { throw error }
+            }
+            try await pause(before: deadline)
+        }
+    }
+
+    /// Sends a request to a node.
+    ///
+    /// - Returns: `nil` if the node has an earlier release, which does not know the request.
+    func ask(
+        _ request: FleetRequest, at address: NodeAddress, of node: NodeName? = nil, _ deadline: NIODeadline
+    ) async throws(FlotillaError) -> ClientResponse? {
+        do { return try await send(.fleet(request), to: address, of: node, deadline) } catch {
+            guard error.code == .unsupported else { throw error }
+            return nil
+        }
+    }
+
+    /// Asks several nodes at the same time, so that one which does not answer delays no other.
+    ///
+    /// - Returns: what came of it, in the order of the nodes.
+    func askEach<Value: Sendable>(
+        _ nodes: [(address: NodeAddress, node: Hello.Node)], _ ask: @escaping @Sendable (NodeAddress) async throws -> Value
+    ) async -> [NodeAnswer<Value>] {
+        await withTaskGroup(of: (Int, NodeAnswer<Value>).self) { group in
+            for (place, (address, node)) in nodes.enumerated() {
+                group.addTask {
+                    let result: Result<Value, any Error>
+                    do { result = .success(try await ask(address)) } catch { result = .failure(error) }
+                    return (place, NodeAnswer(node: node, address: address, result: result))
+                }
+            }
+            return await group.reduce(into: []) { $0.append($1) }.sorted { $0.0 < $1.0 }.map(\.1)
+        }
+    }
+
     /// Pauses before a retry, but not beyond the deadline.
     func pause(before deadline: NIODeadline) async throws {
         let minimum = configuration.minimumBackOff.timeAmount.nanoseconds
@@ -94,7 +142,33 @@ extension FlotillaClient {
     }
 }
 
+/// What came of a question to a node.
+struct NodeAnswer<Value: Sendable>: Sendable {
+    var node: Hello.Node
+    var address: NodeAddress
+    var result: Result<Value, any Error>
+
+    /// The answer; `nil` if there is none.
+    var value: Value? { try? result.get() }
+
+    /// Why there is no answer; `nil` if there is one.
+    var silence: SilentNode? {
+        guard case .failure(let error) = result else { return nil }
+        return SilentNode(name: node.name, address: address, reason: error.reasonOfEnd)
+    }
+}
+
+extension FleetResponse {
+    /// The error for an answer of the wrong type.
+    var unexpected: FlotillaError { ClientResponse.fleet(self).unexpected }
+}
+
 extension ClientResponse {
+    /// The answer to a `FleetRequest`.
+    func fleet() throws(FlotillaError) -> FleetResponse {
+        guard case .fleet(let response) = self else { throw unexpected }
+        return response
+    }
     /// The error for an answer of the wrong type.
     var unexpected: FlotillaError {
         FlotillaError(.internalError, "the node answered with a frame of type \(frameType)")

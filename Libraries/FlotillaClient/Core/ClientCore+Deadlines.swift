@@ -85,10 +85,10 @@ extension ClientCore {
             return FlotillaError(.unreachable, "no node could be reached before the deadline: \(reasons)")
         }
         guard let leader = cluster.leader else {
-            if cluster.located == nil, !cluster.addressesWithoutMember.isEmpty {
-                // If all endpoints say that they host no member, that is the answer. Other nodes that did not reply are
-                // only named.
-                let isUnknown = endpoints.allSatisfy(cluster.addressesWithoutMember.contains)
+            if cluster.located == nil, !cluster.addressesWithoutMember.isEmpty, !cluster.hasMemberWithoutLeader {
+                // If all endpoints that can be reached say that they host no member, that is the answer. Nodes that did not
+                // reply are named.
+                let isUnknown = endpoints.allSatisfy { cluster.addressesWithoutMember.contains($0) || isOutOfReach($0) }
                 return FlotillaError(isUnknown ? .unknownCluster : .noLeader, noMemberMessage(cluster))
             }
             let silent = silentNodes.isEmpty ? "" : "; \(silentNodes.map(\.description).joined(separator: "; "))"

@@ -19,6 +19,7 @@ extension ClientCore {
             // Nodes that had no member then may have one now.
             cluster.addressesWithoutMember = []
             cluster.addressesRefusing = []
+            cluster.hasMemberWithoutLeader = false
             cluster.asksAllNodes = false
         }
         locateRound(cluster)
@@ -52,8 +53,6 @@ extension ClientCore {
         // A candidate that does not answer for long must not keep the client from asking the other nodes.
         if !isOwnStore(cluster), !cluster.addressesWithoutMember.isEmpty { askAllNodes(cluster) }
     }
-
-    private func isOwnStore(_ cluster: ClusterRoute) -> Bool { cluster.name == configuration.ownStore }
 
     /// The addresses at which a member of the cluster may be: the endpoints and the known members, and if these don't
     /// have one, all nodes that any of them knows.
@@ -110,10 +109,12 @@ extension ClientCore {
     ) {
         switch answer {
         case .success(.located(let located)):
-            // A node that is joining another store already counts as a member there, and the cluster there has the same
-            // name. The store's client must not switch to that one.
-            let isSame = cluster.located?.cluster == located.cluster
-            guard !isOwnStore(cluster) || isSame || endpoints.contains(address) else { return }
+            switch judge(located, from: address, of: cluster) {
+            case .accept: break
+            case .noMember: return noteNoMember(of: cluster, at: address)
+            case .ignore: return
+            case .ambiguous(let error): return fail(cluster, error)
+            }
             cluster.addressesRefusing = []
             if let known = cluster.located, known.cluster != located.cluster { dropSession(of: cluster) }
             let termBefore = cluster.term
@@ -141,12 +142,17 @@ extension ClientCore {
             cluster.addressesRefusing.insert(address)
             // A node may have another access file than the others, at least for a moment.
             if candidates(for: cluster).allSatisfy({ saysNothing($0, of: cluster) }) { fail(cluster, error) }
+        case .failure(let error) where error.code == .noLeader: cluster.hasMemberWithoutLeader = true
         case .failure(let error):
-            guard error.code == .unknownCluster else { return }
-            if cluster.local?.address == address { cluster.local = nil }
-            cluster.addressesWithoutMember.insert(address)
-            failIfUnknownEverywhere(cluster)
+            cluster.addressesDisowning.insert(address)
+            if error.code == .unknownCluster { noteNoMember(of: cluster, at: address) }
         }
+    }
+
+    private func noteNoMember(of cluster: ClusterRoute, at address: NodeAddress) {
+        if cluster.local?.address == address { cluster.local = nil }
+        cluster.addressesWithoutMember.insert(address)
+        failIfUnknownEverywhere(cluster)
     }
 
     /// Whether nothing can be learned about a cluster at an address.

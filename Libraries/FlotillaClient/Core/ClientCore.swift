@@ -33,6 +33,8 @@ final class ClientCore {
 
     let configuration: ClientConfiguration
     let endpoints: [NodeAddress]
+    /// The node that has last answered a request that any node can answer. It is asked first the next time.
+    var quickestNode: NodeAddress?
     let submissions: SubmissionQueue
     let eventLoop: any EventLoop
     let logger: Logger

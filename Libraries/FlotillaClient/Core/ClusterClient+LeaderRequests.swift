@@ -43,6 +43,21 @@ extension ClusterClient {
         }
     }
 
+    /// Finds the cluster and its leader, for a change that must not hit another cluster of the same name.
+    ///
+    /// - Throws: `ambiguousName` if there are several, and the client has only guessed by its endpoint.
+    func locateForChange(_ deadline: NIODeadline) async throws(FlotillaError) -> Located {
+        let located: Located = try await client.onLoop { [name] core, complete in
+            core.waitForLeader(of: name, deadline: deadline, complete: complete)
+        }
+        let settings = client.configuration
+        guard !located.namesakes.isEmpty, settings.clusterIDs[name] == nil, settings.ownStore != name, settings.home == nil
+        else { return located }
+        // The next call asks the nodes again: the others may be deleted by then.
+        if let leader = located.leader { forget(leader, hint: nil) }
+        throw FlotillaError(ambiguous: name, located)
+    }
+
     /// Asks the nodes who leads. The leader that is known may hang.
     private func suspectLeader() {
         client.eventLoop.execute { [core = client.core, name] in

@@ -73,6 +73,10 @@ final class ClusterRoute {
     var addressesWithoutMember: Set<NodeAddress> = []
     /// The addresses of nodes that forbid the client to know where the cluster is, since one has last told it.
     var addressesRefusing: Set<NodeAddress> = []
+    /// The addresses that have not answered for the known cluster when they were last asked.
+    var addressesDisowning: Set<NodeAddress> = []
+    /// Whether a node has said that it has a member which knows no leader, since the search began.
+    var hasMemberWithoutLeader = false
     /// Whether the client also asks nodes that it only knows from other nodes.
     var asksAllNodes = false
     /// How often commands were rejected since one was answered.
@@ -133,6 +137,7 @@ final class ClusterRoute {
             leader = nil
             local = nil
             term = .zero
+            addressesDisowning = []
         }
         // A server that was removed is no member. It answers too, but its state never changes again.
         if local == nil, let member = answer.configuration.member(answer.local) {

@@ -154,7 +154,9 @@ struct Archiver: Service {
     ) async -> (nodes: [Hello.Node], clusters: [ClusterPage.Cluster], answered: Set<NodeName>)? {
         do {
             let nodes = try await client.nodes()
-            let (all, answered) = try await client.clustersAndSources()
+            let list = try await client.clusterList()
+            // Nothing can be read of a cluster without a running member.
+            let (all, answered) = (list.clusters.filter { list.presence(of: $0.id) == .running }, list.nodes)
             let wanted = all.filter { configuration.clusters?.contains($0.name) ?? true }
             counters.update {
                 $0.lastPass = Date.now.timeIntervalSince1970

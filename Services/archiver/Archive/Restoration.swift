@@ -80,7 +80,7 @@ struct Restoration {
             let servers = try await client.overview(at: place.address, timeout: .seconds(10)).servers
             guard servers.contains(where: { $0.uid == place.uid }) else { return }
             report("deleting \(place.id), which has not all of it")
-            try await client.deleteServer(place.id, timeout: .seconds(30))
+            try await client.deleteServer(place.id, uid: place.uid, timeout: .seconds(30))
         } catch {
             report(
                 "\(place.id) has not all of it and can't be deleted now; do it with `flotilla server delete`: \(error)")
@@ -91,7 +91,9 @@ struct Restoration {
 
     /// Draws the identities of the new cluster and of its first member.
     private func drawIdentities() async throws -> (Member, ClusterID, NodeAddress) {
-        guard try await !client.clusters(timeout: .seconds(10)).contains(where: { $0.name == name }) else {
+        // Nodes check the name themselves, unless they have an earlier release.
+        let list = try await client.clusterList(timeout: .seconds(10))
+        guard !list.clusters.contains(where: { $0.name == name && list.presence(of: $0.id) != .lost }) else {
             throw FlotillaError(.clusterExists, "there is a cluster named \(name)")
         }
         let address = try await address(of: nodes[0])
