@@ -14,8 +14,9 @@ struct ClusterCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Starts a cluster and waits until it has a leader.",
             discussion: """
-                Without --members the command chooses nodes that answer: as many zones as possible, then those with the \
-                fewest members.
+                It fails if any node that answers has a cluster of this name. Without --members the fleet chooses nodes: those \
+                that are up, in as many zones as possible. Then it also fails while so many nodes are silent that they could \
+                have a majority of such a cluster.
                 """)
 
         @Argument(help: "The cluster's name.") var name: String
@@ -44,58 +45,40 @@ struct ClusterCommand: ParsableCommand {
             }
         }
 
-        /// The nodes for each of the new clusters.
-        private func choose(_ count: Int, _ context: ControlContext) async throws -> [[NodeName]] {
-            if let nodes = try GlobalOptions.nodes(members, of: "--members") {
-                return Array(repeating: nodes, count: count)
+        private func start(_ name: ClusterName, _ client: FlotillaClient) async throws -> ClusterStarted {
+            let settings = try kind.configuration()
+            guard let nodes = try GlobalOptions.nodes(members, of: "--members") else {
+                return try await client.startCluster(name, machine: kind.machine, settings: settings, size: size ?? 3)
             }
-            var placement = Placement(try await global.withClient(context) { try await $0.fleetState() })
-            let size = size ?? 3
-            guard placement.nodes.count >= size else {
-                throw ControlFailure(
-                    ControlFailure.refused,
-                    "\(size.counted("member")) need as many nodes, but only these answer: "
-                        + placement.nodes.map(\.description).joined(separator: ", "))
-            }
-            return (0..<count).map { _ in
-                var nodes: [NodeName] = []
-                while nodes.count < size, let next = placement.place(besides: nodes) { nodes.append(next) }
-                return nodes
-            }
+            return try await client.startCluster(name, machine: kind.machine, settings: settings, nodes: nodes)
         }
 
         func execute(_ context: ControlContext) async throws {
             let name = try ClusterName(name)
-            let places = try await choose(count ?? 1, context)
-            if let count { return try await start(count, places, context) }
-            let nodes = places[0]
-            let started = try await global.withClient(context) { client in
-                try await client.startCluster(
-                    name, machine: kind.machine, settings: kind.configuration(), nodes: nodes)
-            }
+            if let count { return try await start(count, context) }
+            let started = try await global.withClient(context) { try await start(name, $0) }
             if global.output == .json {
                 try context.json(StartedView(started))
             } else {
                 context.output.line(
                     "started \(started.started.map(\.description).joined(separator: " ")), leader \(started.leader)")
             }
-            noteMissing(started.notStarted, context)
+            noteMissing([started], context)
         }
 
-        private func start(_ count: Int, _ places: [[NodeName]], _ context: ControlContext) async throws {
+        private func start(_ count: Int, _ context: ControlContext) async throws {
             let names = try GlobalOptions.names(name, count: count)
             let addresses = try global.addresses(context)
             let shares = addresses.indices.map { first in
-                (addresses[first], stride(from: first, to: count, by: addresses.count).map { (names[$0], places[$0]) })
+                (addresses[first], stride(from: first, to: count, by: addresses.count).map { names[$0] })
             }
             let done = Mutex(0)
             let started: [ClusterStarted]
             do {
                 started = try await inParallel(shares) { address, share in
                     try await global.withClient(context, at: [address]) { client in
-                        try await inParallel(share) { name, nodes in
-                            let started = try await client.startCluster(
-                                name, machine: kind.machine, settings: kind.configuration(), nodes: nodes)
+                        try await inParallel(share) { name in
+                            let started = try await start(name, client)
                             done.withLock { $0 += 1 }
                             return started
                         }
@@ -111,13 +94,15 @@ struct ClusterCommand: ParsableCommand {
             } else {
                 context.output.line("started \(count) clusters, \(name)-1 to \(name)-\(count)")
             }
-            noteMissing(started.flatMap(\.notStarted), context)
+            noteMissing(started, context)
         }
 
-        private func noteMissing(_ servers: [ServerID], _ context: ControlContext) {
-            guard !servers.isEmpty else { return }
-            let late = servers.map(\.description).joined(separator: " ")
-            context.errors.line("flotilla: not started yet, the others will do it: \(late)")
+        private func noteMissing(_ started: [ClusterStarted], _ context: ControlContext) {
+            let late = started.flatMap(\.notStarted).map(\.description).joined(separator: " ")
+            if !late.isEmpty { context.errors.line("flotilla: not started yet, the others will do it: \(late)") }
+            let silent = Set(started.flatMap(\.silent)).sorted().map(\.description).joined(separator: " ")
+            guard !silent.isEmpty else { return }
+            context.errors.line("flotilla: these nodes did not say whether they have a cluster of the same name: \(silent)")
         }
     }
 
@@ -125,7 +110,8 @@ struct ClusterCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Lists the clusters of all nodes: name, machine, leader, members.",
             discussion: """
-                Exits with 5 when a node did not answer: clusters that only this node hosts are missing. With a single \
+                A cluster without a running member is marked stopped, lost or removed. Clusters that share a name are \
+                named on standard error. Exits with 5 when a node did not answer: clusters that only this node hosts are missing. With a single \
                 endpoint on this host, as health checks have it, that is only a warning.
                 """)
 
@@ -134,19 +120,31 @@ struct ClusterCommand: ParsableCommand {
         func execute(_ context: ControlContext) async throws {
             let list = try await global.withClient(context) { try await $0.clusterList() }
             if global.output == .json {
-                try context.json(list.clusters.map { ClusterView($0) })
+                try context.json(list.clusters.map { ClusterView($0, list.presence(of: $0.id)) })
             } else {
                 for cluster in list.clusters {
                     let members = cluster.members.map(\.description).joined(separator: ",")
-                    context.output.line("\(cluster.name)\t\(cluster.machine)\t\(cluster.leader.text)\t\(members)")
+                    let presence = list.presence(of: cluster.id)
+                    let note = presence == .running ? "" : "\t\(presence)"
+                    context.output.line("\(cluster.name)\t\(cluster.machine)\t\(cluster.leader.text)\t\(members)\(note)")
                 }
             }
+            noteDuplicates(in: list, context)
             guard list.silent.isEmpty else {
                 let silent = list.silent.map(\.description).joined(separator: "; ")
                 let warning = "clusters that only these nodes have are not listed: \(silent)"
                 // A node is healthy while another one is down.
                 if global.isHealthCheck { return context.errors.line("flotilla: \(warning)") }
                 throw ControlFailure(ControlFailure.incomplete, warning)
+            }
+        }
+
+        private func noteDuplicates(in list: FlotillaClient.ClusterList, _ context: ControlContext) {
+            let living = list.clusters.filter { [.running, .stopped].contains(list.presence(of: $0.id)) }
+            for (name, all) in Dictionary(grouping: living, by: \.name).sorted(by: { $0.key < $1.key }) where all.count > 1 {
+                let each = all.map { "\($0.id) on \($0.members.map(\.node.description).joined(separator: ","))" }
+                context.errors.line(
+                    "flotilla: \(all.count) clusters are named \(name); choose one with --id: \(each.joined(separator: "; "))")
             }
         }
     }
@@ -226,7 +224,7 @@ struct SnapshotCommand: ControlCommand {
 
     func execute(_ context: ControlContext) async throws {
         let (cluster, node) = (try ClusterName(name), try node.map { try NodeName($0) })
-        try await global.withClient(context) { client in
+        try await global.withClient(context, about: name) { client in
             try await client.cluster(cluster, of: Counter.self).takeSnapshot(on: node)
         }
         if global.output == .json {

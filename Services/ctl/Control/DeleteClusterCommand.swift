@@ -20,7 +20,7 @@ struct DeleteClusterCommand: ControlCommand {
 
     func execute(_ context: ControlContext) async throws {
         let cluster = try ClusterName(name)
-        try await global.withClient(context) { client in
+        try await global.withClient(context, about: name) { client in
             do { try await client.deleteCluster(cluster) } catch let error as FlotillaError where error.code == .timeout
             {
                 // Elsewhere a deadline that has passed means that nothing was done.

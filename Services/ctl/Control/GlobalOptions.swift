@@ -36,13 +36,22 @@ struct GlobalOptions: ParsableArguments {
     @Option(help: ArgumentHelp("The cluster; kv by default, for every machine.", valueName: "name"))
     var cluster = "kv"
 
+    @Option(
+        name: .customLong("id"),
+        help: ArgumentHelp("The cluster's identity, where several have its name (see 'cluster list').", valueName: "id"))
+    var givenID: String?
+
     func validate() throws {
         guard timeout > 0, timeout <= 86_400 else {
             throw ValidationError("--timeout \(timeout): a number of seconds above 0 and up to a day is needed")
         }
         _ = try Self.named(cluster)
         if let endpoints { _ = try Self.addresses(endpoints) }
+        if let givenID, id == nil { throw ValidationError("--id \(givenID): 32 hexadecimal digits are needed") }
     }
+
+    /// The identity of the cluster that is meant; `nil` if its name is enough.
+    var id: ClusterID? { givenID.flatMap { ClusterID($0) } }
 
     private var timeout: Double { givenTimeout ?? 5 }
 
@@ -101,15 +110,18 @@ struct GlobalOptions: ParsableArguments {
 
     /// Does something with a connected client and shuts it down.
     ///
-    /// - Parameter endpoints: the nodes to connect to, if not those of the options.
+    /// - Parameters:
+    ///   - endpoints: the nodes to connect to, if not those of the options.
+    ///   - name: the cluster that `--id` is about, if not that of the options.
     func withClient<Result>(
-        _ context: ControlContext, at endpoints: [NodeAddress]? = nil,
+        _ context: ControlContext, at endpoints: [NodeAddress]? = nil, about name: String? = nil,
         _ configure: (inout ClientConfiguration) -> Void = { _ in },
         _ body: (FlotillaClient) async throws -> Result
     ) async throws -> Result {
         var configuration = ClientConfiguration()
         configuration.timeout = duration
         configuration.certsDirectory = certsDirectory(context)
+        if let id { configuration.clusterIDs[try Self.named(name ?? cluster)] = id }
         configure(&configuration)
         let addresses = try endpoints ?? addresses(context)
         let client: FlotillaClient

@@ -27,8 +27,8 @@ struct MemberCommand: ParsableCommand {
             }
             for member in view.members {
                 let mark = member.id == view.leader ? "leader" : member.up == false ? "down" : "follower"
-                context.output.line(
-                    "\(member.id)\t\(member.role)\t\(mark)\t\(member.matched)\t\(member.address)")
+                let move = member.replaces.map { "\treplaces \($0)" } ?? ""
+                context.output.line("\(member.id)\t\(member.role)\t\(mark)\t\(member.matched)\t\(member.address)\(move)")
             }
         }
     }
@@ -56,7 +56,7 @@ struct MemberCommand: ParsableCommand {
 
         func execute(_ context: ControlContext) async throws {
             let server = try ServerID(member)
-            let changed = try await global.withClient(context) { client in
+            let changed = try await global.withClient(context, about: server.name) { client in
                 let cluster = client.cluster(try ClusterName(server.name), of: Counter.self)
                 let changed = try await cluster.addMember(on: server.node, role: role, waiting: !noWait)
                 if !nonVoter, !noWait {
@@ -95,7 +95,7 @@ struct MemberCommand: ParsableCommand {
 
         func execute(_ context: ControlContext) async throws {
             let server = try ServerID(member)
-            let changed = try await global.withClient(context) { client -> MemberChanged? in
+            let changed = try await global.withClient(context, about: server.name) { client -> MemberChanged? in
                 if stop { return try await client.leaveAndStop(server) }
                 if delete { return try await client.leaveAndDelete(server) }
                 let cluster = client.cluster(try ClusterName(server.name), of: Counter.self)

@@ -6,7 +6,7 @@ struct NodeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "node", abstract: "Shows, drains and retires whole nodes.",
         subcommands: [
-            Status.self, CanStop.self, Drain.self, Undrain.self, Decommission.self, Forget.self, Rebuild.self,
+            Status.self, CanStop.self, Drain.self, Undrain.self, Decommission.self, Forget.self, Rebuild.self, Meet.self,
         ])
 
     /// The node that a command is about.
@@ -22,12 +22,15 @@ struct NodeCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Has the fleet forget a node that never returns.",
             discussion: """
-                Nobody looks for it, lists it or waits for it any more. It is refused while the node is up, and while a \
-                cluster has a member there. A node that returns all the same must start with an empty data directory. \
+                Nobody looks for it, lists it or waits for it any more. It is refused while the node is up, while a \
+                cluster has a member there, and unless the node was decommissioned or rebuilt. A node that returns all the same \
+                serves nothing until it starts with an empty data directory. \
                 Remove the node from the settings of the others too, where they name it.
                 """)
 
         @Argument(help: ArgumentHelp("The node.", valueName: "n1")) var node: String
+        @Flag(help: "Forget it although it has not shown that it is empty. Clusters that only it has are lost.")
+        var force = false
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
@@ -36,7 +39,7 @@ struct NodeCommand: ParsableCommand {
 
         func execute(_ context: ControlContext) async throws {
             let name = try NodeName(node)
-            let silent = try await global.withClient(context) { try await $0.forgetNode(name) }
+            let silent = try await global.withClient(context) { try await $0.forgetNode(name, isForced: force) }
             guard silent.isEmpty else {
                 let nodes = silent.map(\.description).joined(separator: "; ")
                 throw ControlFailure(

@@ -9,7 +9,7 @@ struct ServerCommand: ParsableCommand {
             A server is named by its cluster and its node, as in kv@n1. The other members of its cluster are not asked. A \
             server that was stopped starts again with its node.
             """,
-        subcommands: [Start.self, Stop.self, Restart.self, Delete.self, Shrink.self])
+        subcommands: [Start.self, Stop.self, Restart.self, Delete.self, ShrinkCommand.self])
 
     /// The server that a command is about.
     struct Target: ParsableArguments {
@@ -57,7 +57,7 @@ struct ServerCommand: ParsableCommand {
         }
     }
 
-    struct Delete: ServerAction {
+    struct Delete: ControlCommand {
         static let configuration = CommandConfiguration(
             abstract: "Deletes a server with all that it has.",
             discussion: """
@@ -68,48 +68,26 @@ struct ServerCommand: ParsableCommand {
         @OptionGroup var target: Target
         @OptionGroup var global: GlobalOptions
 
-        var word: String { "deleted" }
-
-        func act(on server: ServerID, _ client: FlotillaClient) async throws { try await client.deleteServer(server) }
-    }
-
-    struct Shrink: ControlCommand {
-        static let configuration = CommandConfiguration(
-            abstract: "Makes a server the only member of its cluster. Unsafe: for when the majority is lost for good.",
-            discussion: """
-                \(Shrink.warning) If they must start, let it be only while this server's node runs: it tells them \
-                that they are out. Without --yes nothing is done, and what would be is said.
-                """)
-
-        private static let warning = """
-            Acknowledged writes may be lost: all that are not in this server's log. The missing disks must never \
-            start again: their members could elect a leader and take commands, which would be lost.
-            """
-
-        @OptionGroup var target: Target
-        @Flag(help: "Do it.") var yes = false
-        @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
             let server = try ServerID(target.server)
-            guard yes else { return try await explain(server, context) }
-            try await global.withClient(context) { try await $0.shrinkCluster(to: server) }
-            try context.show("alone", server, as: global.output)
-        }
-
-        /// Says what the server has, and who would be left out.
-        private func explain(_ server: ServerID, _ context: ControlContext) async throws {
-            let overview = try await global.withClient(context) { try await $0.overview(of: server.node) }
-            guard let found = overview.servers.first(where: { $0.id == server }) else {
-                throw FlotillaError(.unknownServer, "node \(server.node) has no server \(server)")
+            let (before, after) = try await global.withClient(context) { client in
+                let before = try await client.servers(named: server)
+                if let id = global.id {
+                    guard let before else { throw FlotillaError(.unsupported, "node \(server.node) is too old for --id") }
+                    for found in before where found.cluster == id { try await client.deleteServer(server, uid: found.uid) }
+                } else {
+                    try await client.deleteServer(server)
+                }
+                // It is deleted by now, whatever comes of this question.
+                return (before, try? await client.servers(named: server))
             }
-            let values = Dictionary(found.values.map { ($0.name, $0.value) }) { first, _ in first }
-            let leader = found.leader.map { "\($0)" } ?? "nobody"
-            context.output.line(Self.warning)
-            context.output.line(
-                "\(server) is \(found.state), led by \(leader); its log ends at \(values["last_index"] ?? 0), of which "
-                    + "\(values["commit_index"] ?? 0) is known to be committed. It would be the only one of "
-                    + "\(values["members"] ?? 0) members. Nothing was done: add --yes to do it.")
+            try context.show("deleted", server, as: global.output)
+            let left = after?.filter { found in before?.contains { $0.uid == found.uid } ?? false } ?? []
+            if left.count == before?.count { context.errors.line("flotilla: there was no such server") }
+            for found in left {
+                context.errors.line("flotilla: node \(server.node) still has a server of that name, of cluster \(found.cluster)")
+            }
         }
     }
 }
@@ -133,7 +111,7 @@ extension ServerAction {
 }
 
 extension ControlContext {
-    fileprivate func show(_ word: String, _ server: ServerID, as output: OutputFormat) throws {
+    func show(_ word: String, _ server: ServerID, as output: OutputFormat) throws {
         if output == .json { try json([word: server.description]) } else { self.output.line("\(word) \(server)") }
     }
 }

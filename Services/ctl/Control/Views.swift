@@ -1,3 +1,4 @@
+import FlotillaClient
 import FlotillaWire
 
 /// What `cluster start` prints as JSON.
@@ -22,8 +23,11 @@ struct ClusterView: Encodable {
     var machine: String
     var leader: String?
     var members: [String]
+    /// `running`, `stopped`, `removed` or `lost`.
+    var state: String
 
-    init(_ cluster: ClusterPage.Cluster) {
+    init(_ cluster: ClusterPage.Cluster, _ presence: FlotillaClient.ClusterList.Presence) {
+        state = presence.rawValue
         id = cluster.id.description
         name = cluster.name.description
         machine = cluster.machine
@@ -50,6 +54,8 @@ struct MembersView: Encodable {
         var next: UInt64
         /// Whether its node is up; missing where the leader's node is too old to tell.
         var up: Bool?
+        /// The member that this one is taking the place of; missing if there is none.
+        var replaces: String?
     }
 
     var leader: String
@@ -61,13 +67,16 @@ struct MembersView: Encodable {
         leader = list.leader.description
         term = list.term.rawValue
         initial_members = list.initial.map(\.description)
+        let move = list.configuration.move
+        let old = move.flatMap { list.configuration.member($0.old) }
         members = list.configuration.members.enumerated().map { position, member in
             Member(
                 id: member.id.description, node: member.id.node.description, uid: member.uid.description,
                 role: member.role.text, address: member.address.description,
                 matched: position < list.matched.count ? list.matched[position].rawValue : 0,
                 next: position < list.next.count ? list.next[position].rawValue : 0,
-                up: position < list.isUp.count ? list.isUp[position] : nil)
+                up: position < list.isUp.count ? list.isUp[position] : nil,
+                replaces: move?.new == member.uid ? old?.id.description : nil)
         }
     }
 }

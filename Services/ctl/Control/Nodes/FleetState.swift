@@ -1,12 +1,14 @@
 import FlotillaClient
 import FlotillaWire
 
-/// What the nodes of a fleet say of themselves and of their clusters.
+/// What the nodes of a fleet say of themselves and of their clusters. It serves to plan: whatever a command reports, it has
+/// verified with the owner of the fact.
 struct FleetState: Sendable {
     /// A cluster, with the servers that the nodes have of it.
     struct Cluster: Sendable {
+        var id: ClusterID
         var name: ClusterName
-        /// The members, as a node that knows the leader knows them.
+        /// The members, as the leader knows them, or else the member with the latest term.
         var members: [ServerID]
         var leader: ServerID?
         /// The servers by node. One that is missing here is on a node that does not answer, or has lost its disk.
@@ -19,18 +21,23 @@ struct FleetState: Sendable {
     var silent: [SilentNode]
     /// In order of their names.
     var clusters: [Cluster]
+    /// `nil` in a fleet before release 0.3.
+    var roster: Roster?
 
-    init(nodes: [NodeOverview], silent: [SilentNode] = [], clusters: [ClusterPage.Cluster]) {
+    /// - Parameter owners: the cluster of each server, as far as its node says. Other servers go by their names.
+    init(
+        nodes: [NodeOverview], silent: [SilentNode] = [], clusters: [ClusterPage.Cluster], roster: Roster? = nil,
+        owners: [ServerUID: ClusterID] = [:]
+    ) {
         self.nodes = nodes.sorted { $0.node.name < $1.node.name }
         self.silent = silent
-        var servers: [ClusterName: [NodeName: NodeOverview.Server]] = [:]
-        for node in nodes {
-            for server in node.servers { servers[server.cluster, default: [:]][node.node.name] = server }
-        }
+        self.roster = roster
+        let servers = Dictionary(grouping: nodes.flatMap(\.servers), by: \.cluster)
         self.clusters = clusters.map { cluster in
-            Cluster(
-                name: cluster.name, members: cluster.members, leader: cluster.leader,
-                servers: servers[cluster.name] ?? [:])
+            let own = servers[cluster.name, default: []].filter { owners[$0.uid] ?? cluster.id == cluster.id }
+            return Cluster(
+                id: cluster.id, name: cluster.name, members: cluster.members, leader: cluster.leader,
+                servers: Dictionary(own.map { ($0.id.node, $0) }) { $0.state == "lost" ? $1 : $0 })
         }
     }
 
@@ -38,9 +45,53 @@ struct FleetState: Sendable {
     ///
     /// - Throws: why it has not.
     func answer(of name: NodeName) throws -> NodeOverview {
-        if let node = nodes.first(where: { $0.node.name == name }) { return node }
+        if let node = overview(of: name) { return node }
         let reason = silent.first { $0.name == name }?.description
         throw ControlFailure(ControlFailure.unavailable, reason ?? "no node that answers knows a node named \(name)")
+    }
+
+    /// What a node has answered; `nil` if it has not.
+    func overview(of name: NodeName) -> NodeOverview? { nodes.first { $0.node.name == name } }
+
+    /// Whether a node has answered, is in the roster, or has a member of a cluster.
+    func knows(_ name: NodeName) -> Bool {
+        overview(of: name) != nil || row(of: name) != nil || clusters.contains { $0.hasMember(on: name) }
+    }
+
+    /// The row of the node that has a name now.
+    func row(of name: NodeName) -> Roster.Node? {
+        if let id = overview(of: name)?.node.id { return roster?[id] }
+        return roster?.nodes.filter { $0.name == name && $0.mark <= .empty }.min { $0.mark < $1.mark }
+    }
+
+    func mark(of name: NodeName) -> NodeMark { row(of: name)?.mark ?? .active }
+
+    /// The zone of a node, empty if it has none; `nil` if that is not known.
+    func zone(of name: NodeName) -> String? { overview(of: name)?.zone ?? row(of: name)?.zone }
+
+    /// How willing each node that has answered is to lead.
+    var willingness: [NodeName: Willingness] { Dictionary(nodes.map { ($0.node.name, $0.willingness) }, uniquingKeysWith: max) }
+
+    /// Chooses among the active nodes that have answered, by the members that they have.
+    ///
+    /// - Parameter wanted: the nodes that may get members; `nil` for all.
+    func placement(on wanted: [NodeName]? = nil) -> Placement {
+        let members = clusters.flatMap { $0.members.map(\.node) }
+        let answered = nodes.map(\.node.name)
+        let zones = Set(members + answered).compactMap { name in zone(of: name).map { (name, $0) } }
+        return Placement(
+            on: answered.filter { wanted?.contains($0) ?? true && mark(of: $0) == .active },
+            zones: Dictionary(uniqueKeysWithValues: zones), counts: Dictionary(members.map { ($0, 1) }, uniquingKeysWith: +))
+    }
+
+    /// Throws unless each of these nodes has answered and may get members.
+    func checkTargets(_ names: [NodeName]?) throws {
+        for name in names ?? [] {
+            _ = try answer(of: name)
+            guard mark(of: name) == .active else {
+                throw ControlFailure(ControlFailure.refused, "node \(name) is \(mark(of: name)), and gets no members")
+            }
+        }
     }
 }
 
@@ -50,7 +101,17 @@ extension FleetState.Cluster {
         servers.values.filter { $0.state == "leader" }.max { ($0["term"] ?? 0) < ($1["term"] ?? 0) }
     }
 
+    /// Whether any node that has answered has more of it than the remains of a member.
+    var hasMemberServer: Bool { servers.values.contains { $0.state != "lost" && $0.state != "removed" } }
+
     func hasMember(on node: NodeName) -> Bool { members.contains { $0.node == node } }
+}
+
+extension NodeOverview {
+    var willingness: Willingness {
+        func isSet(_ name: String) -> Bool { values.contains { $0.name == name && $0.value > 0 } }
+        return isSet("drained") ? .drained : isSet("leads_as_last_resort") ? .lastResort : .willing
+    }
 }
 
 extension NodeOverview.Server {
@@ -69,9 +130,13 @@ extension FlotillaClient {
     ///
     /// - Throws: `FlotillaError` if no node has answered.
     func fleetState() async throws -> FleetState {
-        let clusters = try await clusterList().clusters
-        let (nodes, silent) = try await overviews()
-        return FleetState(nodes: nodes, silent: silent, clusters: clusters)
+        // At the same time, so that a node which does not answer is waited for only once.
+        async let (listed, shown, roster) = (clusterList(), overviews(), roster())
+        let (list, (nodes, silent)) = try await (listed, shown)
+        let owners = list.servers.flatMap { cluster, servers in servers.map { ($0.uid, cluster) } }
+        return FleetState(
+            nodes: nodes, silent: silent, clusters: list.clusters, roster: try await roster,
+            owners: Dictionary(owners) { first, _ in first })
     }
 
     /// The same, once a node answers and none of its members looks for a leader, or when the time is up. The node may
@@ -80,8 +145,7 @@ extension FlotillaClient {
         let end = ContinuousClock.now + patience
         while true {
             let state = try await fleetState()
-            let node = state.nodes.first { $0.node.name == name }
-            if let node, !node.servers.contains(where: \.isCampaigning) { return state }
+            if let node = state.overview(of: name), !node.servers.contains(where: \.isCampaigning) { return state }
             if .now >= end { return state }
             // A pause between two questions.
             try await Task.sleep(for: .milliseconds(100))

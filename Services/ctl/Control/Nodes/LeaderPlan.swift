@@ -13,12 +13,14 @@ struct LeaderPlan: Sendable {
     /// Clusters that the node leads because no other member can, in order of their names.
     var stuck: [ClusterName] = []
 
-    /// Moves all leaders away from a node, each to the member whose node leads the fewest clusters.
+    /// Moves all leaders away from a node, each to the member whose node is the most willing and leads the fewest clusters.
+    /// A drained node gets none.
     init(away node: NodeName, in state: FleetState) {
         var counts = Dictionary(
             state.nodes.map { ($0.node.name, $0.servers.count { $0.state == "leader" }) }, uniquingKeysWith: max)
+        let willingness = state.willingness
         for cluster in state.clusters where cluster.servers[node]?.state == "leader" {
-            let able = cluster.followers.filter { $0 != node }
+            let able = mostWilling(cluster.followers.filter { $0 != node }, willingness)
             guard let next = able.min(by: { (counts[$0] ?? 0, $0) < (counts[$1] ?? 0, $1) }) else {
                 stuck.append(cluster.name)
                 continue
@@ -28,7 +30,7 @@ struct LeaderPlan: Sendable {
         }
     }
 
-    /// Spreads the leaders evenly, with as few moves as that takes.
+    /// Spreads the leaders evenly over the most willing nodes, with as few moves as that takes.
     init(evenlyIn state: FleetState) {
         var board = LeaderBoard(state)
         while board.improve() {}
@@ -41,11 +43,17 @@ extension FleetState.Cluster {
     var followers: [NodeName] { servers.filter { $0.value.state == "follower" }.keys.sorted() }
 }
 
+/// Those of some nodes that are the most willing to lead. A drained node never is.
+private func mostWilling(_ nodes: [NodeName], _ willingness: [NodeName: Willingness]) -> [NodeName] {
+    let best = nodes.map { willingness[$0] ?? .willing }.min()
+    return nodes.filter { willingness[$0] ?? .willing == best && best != .drained }
+}
+
 /// Who leads which cluster, while a plan is made.
 private struct LeaderBoard {
     private let nodes: [NodeName]
     private let clusters: [FleetState.Cluster]
-    /// For each cluster, the positions in `nodes` of its voters, of its leader at first, and of its leader by the plan.
+    /// For each cluster, the positions in `nodes` of the voters that may lead, of its leader at first, and of its leader by the plan.
     private var voters: [[Int]] = []
     private var first: [Int] = []
     private var leader: [Int] = []
@@ -59,12 +67,15 @@ private struct LeaderBoard {
         counts = Array(repeating: 0, count: nodes.count)
         links = Array(repeating: Array(repeating: [], count: nodes.count), count: nodes.count)
         clusters = state.clusters.filter { $0.leading != nil }
+        let willingness = state.willingness
         for cluster in clusters {
             let own = cluster.leading.flatMap { positions[$0.id.node] } ?? 0
-            voters.append([own] + cluster.followers.compactMap { positions[$0] })
+            let able = mostWilling([nodes[own]] + cluster.followers, willingness).compactMap { positions[$0] }
+            let next = able.contains(own) ? own : able.min { counts[$0] < counts[$1] } ?? own
+            voters.append(able)
             first.append(own)
-            leader.append(own)
-            note(leader.count - 1, ledBy: own)
+            leader.append(next)
+            note(leader.count - 1, ledBy: next)
         }
     }
 

@@ -17,22 +17,29 @@ struct MemberMoves {
     /// - Parameters:
     ///   - atOnce: how many clusters are moved at a time.
     ///   - state: tells which nodes are up.
+    ///   - alternatives: chooses another node if the planned one has got a member since, or is leaving; `nil` to fail then.
     mutating func make(
-        _ moves: [MemberMove], atOnce: Int, _ client: FlotillaClient, _ state: FleetState, _ context: ControlContext,
-        _ output: OutputFormat
+        _ moves: [MemberMove], atOnce: Int, or alternatives: Placement? = nil, _ client: FlotillaClient, _ state: FleetState,
+        _ context: ControlContext, _ output: OutputFormat
     ) async throws {
         let up = Set(state.nodes.map(\.node.name))
         let clusters = Dictionary(grouping: moves, by: \.cluster).sorted { $0.key < $1.key }.map(\.value)
         let results = try await inParallel(clusters, atOnce: atOnce) { moves -> ([MemberMove], Failure?) in
             var done: [MemberMove] = []
             for move in moves {
-                do { try await client.perform(move, hasAnswered: up.contains(move.from)) } catch let error
-                    as FlotillaError
-                {
+                let mover = MemberMover(client: client, name: move.cluster, from: move.from, isSourceUp: up.contains(move.from)) {
+                    members, refusing in
+                    guard (members + refusing).contains(move.to) else { return move.to }
+                    var placement = alternatives?.without(refusing)
+                    return placement?.place(move.cluster, besides: members, insteadOf: move.from)
+                }
+                do {
+                    guard let made = try await mover.run() else { continue }
+                    done.append(made)
+                    if output == .text { context.output.line("moved \(made)") }
+                } catch let error as FlotillaError {
                     return (done, Failure(cluster: move.cluster, reason: error.message))
                 }
-                done.append(move)
-                if output == .text { context.output.line("moved \(move)") }
             }
             return (done, nil)
         }

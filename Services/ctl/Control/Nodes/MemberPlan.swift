@@ -3,16 +3,30 @@ import FlotillaWire
 /// Which members are to be on other nodes, so that zones and nodes have the same share.
 struct MemberPlan: Sendable {
     private(set) var moves: [MemberMove] = []
-    /// The nodes of each cluster's members, with what was planned.
-    private var members: [[NodeName]]
+    /// The clusters that are left alone, and why.
+    private(set) var skipped: [(cluster: ClusterName, reason: String)] = []
+    /// The clusters whose members may be moved.
+    private var names: [ClusterName] = []
+    /// The nodes of their members, with what was planned.
+    private var members: [[NodeName]] = []
     private var placement: Placement
 
-    /// - Parameter nodes: the nodes that may get or lose members; `nil` for all that have answered.
+    /// - Parameter nodes: the nodes that may get or lose members; `nil` for all active ones that have answered.
     init(_ state: FleetState, on nodes: [NodeName]? = nil) {
-        members = state.clusters.map { $0.members.map(\.node) }
-        placement = Placement(state, on: nodes)
-        for cluster in state.clusters.indices { separate(cluster, state.clusters[cluster].name) }
-        while level(state) {}
+        placement = state.placement(on: nodes)
+        let unplaced = Set(state.clusters.flatMap { $0.members.map(\.node) }).filter { state.zone(of: $0) == nil }
+        for cluster in state.clusters where cluster.hasMemberServer {
+            if let member = cluster.members.first(where: { unplaced.contains($0.node) }) {
+                skipped.append((cluster.name, "the zone of node \(member.node) is not known"))
+            } else if cluster.leading?["open_moves"] ?? 0 > 0 {
+                skipped.append((cluster.name, "a member is being moved"))
+            } else {
+                names.append(cluster.name)
+                members.append(cluster.members.map(\.node))
+            }
+        }
+        for cluster in names.indices { separate(cluster, names[cluster]) }
+        while level() {}
     }
 
     /// Moves members of a cluster that share a zone into zones where it has none.
@@ -31,7 +45,7 @@ struct MemberPlan: Sendable {
     /// Moves a member from a node with many to one with at least two less.
     ///
     /// - Returns: whether that was possible.
-    private mutating func level(_ state: FleetState) -> Bool {
+    private mutating func level() -> Bool {
         let nodes = placement.nodes.sorted { load($0) < load($1) }
         for full in nodes.reversed() {
             for free in nodes {
@@ -43,14 +57,14 @@ struct MemberPlan: Sendable {
                         <= placement.neighbours(of: full, among: others)
                 }
                 guard let found else { continue }
-                move(found, state.clusters[found].name, from: full, to: free)
+                move(found, names[found], from: full, to: free)
                 return true
             }
         }
         return false
     }
 
-    private func load(_ node: NodeName) -> (Int, NodeName) { (placement.counts[node] ?? 0, node) }
+    private func load(_ node: NodeName) -> (Int, NodeName) { (placement.counts?[node] ?? 0, node) }
 
     private mutating func move(_ cluster: Int, _ name: ClusterName, from: NodeName, to: NodeName) {
         members[cluster] = members[cluster].filter { $0 != from } + [to]

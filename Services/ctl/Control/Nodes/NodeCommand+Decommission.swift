@@ -1,6 +1,5 @@
 import ArgumentParser
 import FlotillaClient
-import FlotillaMachines
 import FlotillaWire
 
 extension NodeCommand {
@@ -8,9 +7,10 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Moves all members of a node to other nodes, so that it can be retired.",
             discussion: """
-                Each cluster first gets a new member, which copies the data, and then loses the old one. Clients notice \
-                nothing. If the command is interrupted, run it again: it goes on where it was. The node may be down. Start \
-                no new clusters on it. Once it has no members, stop it for good and run 'flotilla node forget'.
+                The node is marked as leaving, and gets no new members. Each cluster first gets a new member, which copies the \
+                data, and then loses the old one. Clients notice nothing. If the command is interrupted, run it again. Once the \
+                node has shown that it has no servers, stop it for good and run 'flotilla node forget'. If the node is down, its \
+                members are moved all the same, but the command exits with 5: the node may have clusters that no other knows.
                 """)
 
         @OptionGroup var target: Target
@@ -18,63 +18,131 @@ extension NodeCommand {
         var to: String?
         @Option(help: ArgumentHelp("How many clusters are moved at a time.", valueName: "number")) var parallel = 4
         @Flag(help: "Only print what would be moved.") var dryRun = false
+        @Flag(help: "Have the node take members again. Those that were moved stay where they are.") var cancel = false
         @OptionGroup var global: GlobalOptions
+
+        /// How often the clusters are listed. Another command may have placed a member while the node was being marked.
+        private static let passes = 3
 
         func validate() throws {
             _ = try GlobalOptions.nodes(to, of: "--to")
             try MovePace.check(parallel)
+            if cancel, dryRun || to != nil { throw ValidationError("--cancel excludes --to and --dry-run") }
         }
 
         func execute(_ context: ControlContext) async throws {
             let name = try NodeName(target.node)
             let targets = try GlobalOptions.nodes(to, of: "--to")
-            let (moves, isEmpty) = try await global.withClient(context) { client in
+            try await global.withClient(context) { client in
                 let state = try await client.fleetState()
-                for target in targets ?? [] { _ = try state.answer(of: target) }
-                guard state.knows(name) else { _ = try state.answer(of: name); return (MemberMoves(), true) }
-                var placement = Placement(state, on: (targets ?? state.nodes.map(\.node.name)).filter { $0 != name })
-                let (planned, failures) = try await plan(name, state, &placement, client)
-                var moves = MemberMoves(failures: failures)
+                if !state.knows(name) { _ = try state.answer(of: name) }
+                if cancel { return try await reactivate(name, client, context) }
+                try state.checkTargets(targets?.filter { $0 != name })
                 if dryRun {
-                    for move in planned { context.output.line("would move \(move)") }
-                } else {
-                    try await moves.make(planned, atOnce: parallel, client, state, context, global.output)
+                    let named = Set(state.clusters.filter { $0.hasMember(on: name) }.map(\.name))
+                    return try show(plan(name, state, targets).filter { named.contains($0.cluster) }, context)
                 }
-                return (moves, !dryRun && failures.isEmpty)
+                if state.row(of: name) != nil { try await client.markNode(name, asLeaving: true) }
+                let (moves, last) = try await moveAll(from: name, to: targets, state, client, context)
+                try moves.report(context, global.output)
+                do { try await confirm(name, last, client, context) } catch let error as FlotillaError {
+                    throw ControlFailure(error).following("the members of \(name) are moved, but it is not marked as empty")
+                }
             }
-            if !dryRun || !moves.failures.isEmpty { try moves.report(context, global.output) }
-            guard isEmpty, global.output == .text else { return }
-            context.output.line("\(name) has no members; stop it for good, then run: flotilla node forget \(name)")
         }
 
-        /// Finds a node for each member. Its cluster's leader is asked, since a move may have been interrupted.
-        private func plan(
-            _ name: NodeName, _ state: FleetState, _ placement: inout Placement, _ client: FlotillaClient
-        ) async throws -> ([MemberMove], [MemberMoves.Failure]) {
-            let clusters = state.clusters.filter { $0.hasMember(on: name) }.map(\.name)
-            let lists = try await inParallel(clusters) { name -> Result<MemberList, FlotillaError> in
-                do { return .success(try await client.cluster(name, of: Counter.self).members()) } catch let error
-                    as FlotillaError
-                { return .failure(error) }
+        private func reactivate(_ name: NodeName, _ client: FlotillaClient, _ context: ControlContext) async throws {
+            try await client.markNode(name, asLeaving: false)
+            if global.output == .json {
+                try context.json(["active": name.description])
+            } else {
+                context.output.line("\(name) takes members again")
             }
-            var moves: [MemberMove] = []
-            var failures: [MemberMoves.Failure] = []
-            for (cluster, list) in zip(clusters, lists) {
-                do {
-                    let list = try list.get()
-                    let others = list.configuration.members.map(\.id.node)
-                    guard others.contains(name) else { continue }
-                    let begun = list.replacement(of: name, on: placement.nodes)
-                    guard let next = begun ?? placement.place(besides: others) else {
-                        throw FlotillaError(
-                            .refused, "it has a member on each node that could take another; name more nodes with --to")
-                    }
-                    moves.append(MemberMove(cluster: cluster, from: name, to: next))
-                } catch let error as FlotillaError {
-                    failures.append(MemberMoves.Failure(cluster: cluster, reason: error.message))
+        }
+
+        // MARK: Moving
+
+        /// Moves the members of all clusters that name the node, or have a server there.
+        ///
+        /// - Returns: the moves, and the state of the fleet after them.
+        private func moveAll(
+            from name: NodeName, to targets: [NodeName]?, _ first: FleetState, _ client: FlotillaClient,
+            _ context: ControlContext
+        ) async throws -> (MemberMoves, FleetState) {
+            var (moves, state) = (MemberMoves(), first)
+            for _ in 0..<Self.passes {
+                let planned = plan(name, state, targets)
+                if planned.isEmpty { break }
+                try await moves.make(
+                    planned, atOnce: parallel, or: state.placement(on: targets).without([name]), client, state, context,
+                    global.output)
+                guard moves.failures.isEmpty else { break }
+                state = try await client.fleetState()
+            }
+            for place in moves.failures.indices {
+                let cluster = moves.failures[place].cluster
+                let server = state.overview(of: name)?.servers.first { $0.cluster == cluster }
+                if let server, server.state == "stopped" { moves.failures[place].reason += "; \(server.id) is stopped" }
+            }
+            return (moves, state)
+        }
+
+        /// Finds a node for each member. Where there is none, the move names the node itself, and fails unless it was begun
+        /// before.
+        private func plan(_ name: NodeName, _ state: FleetState, _ targets: [NodeName]?) -> [MemberMove] {
+            var placement = state.placement(on: targets).without([name])
+            return state.clusters.filter { $0.hasMemberServer && ($0.hasMember(on: name) || $0.servers[name] != nil) }
+                .map { cluster in
+                    let nodes = cluster.members.map(\.node)
+                    let next = cluster.hasMember(on: name) ? placement.place(cluster.name, besides: nodes, insteadOf: name) : nil
+                    return MemberMove(cluster: cluster.name, from: name, to: next ?? name)
+                }
+        }
+
+        private func show(_ planned: [MemberMove], _ context: ControlContext) throws {
+            var moves = MemberMoves()
+            for move in planned {
+                if move.to != move.from {
+                    context.output.line("would move \(move)")
+                } else {
+                    moves.failures.append(MemberMoves.Failure(cluster: move.cluster, reason: MemberMover.noFreeNode))
                 }
             }
-            return (moves, failures)
+            if !moves.failures.isEmpty { try moves.report(context, global.output) }
+        }
+
+        // MARK: The result
+
+        /// Says that the node has no members, once the node itself has shown it and no leader names it.
+        private func confirm(
+            _ name: NodeName, _ state: FleetState, _ client: FlotillaClient, _ context: ControlContext
+        ) async throws {
+            let naming = state.clusters.filter { $0.hasMemberServer && $0.hasMember(on: name) }.map(\.name.description)
+            guard naming.isEmpty else {
+                throw ControlFailure(
+                    ControlFailure.unknown,
+                    "these clusters still name \(name); run the command again: \(naming.joined(separator: " "))")
+            }
+            guard let node = state.overview(of: name) else {
+                throw ControlFailure(
+                    ControlFailure.incomplete,
+                    "no cluster that can be seen has a member on \(name), but \(name) does not answer, and clusters that only "
+                        + "it has can't be seen. Repeat this when it is back. If it is gone for good: flotilla node forget "
+                        + "\(name) --force")
+            }
+            let left = node.servers.filter { $0.state != "removed" }
+            guard left.isEmpty else {
+                let list = left.map { "\($0.id) (\($0.state))" }.joined(separator: ", ")
+                throw ControlFailure(
+                    ControlFailure.refused,
+                    "\(name) still has servers that can't be moved; delete them if they are not needed (flotilla server "
+                        + "delete): \(list)")
+            }
+            for server in node.servers { try await client.deleteServer(server.id, uid: server.uid) }
+            let isMarked = try await client.markNodeAsEmpty(name)
+            guard global.output == .text else { return }
+            let force = isMarked || state.roster == nil ? "" : " --force"
+            context.output.line("\(name) has no members; stop it for good, then run: flotilla node forget \(name)\(force)")
         }
     }
 }
@@ -83,30 +151,6 @@ extension NodeCommand {
 enum MovePace {
     static func check(_ parallel: Int) throws {
         guard (1...64).contains(parallel) else { throw ValidationError("--parallel \(parallel): 1 to 64") }
-    }
-}
-
-extension FleetState {
-    /// Whether a node has answered, or has a member of a cluster.
-    func knows(_ name: NodeName) -> Bool {
-        nodes.contains { $0.node.name == name } || clusters.contains { $0.hasMember(on: name) }
-    }
-}
-
-extension MemberList {
-    /// The node of the member that an interrupted move has added instead of one on another node.
-    ///
-    /// It is the newest member, was added after the cluster was started, and has the same role or is about to. With it the
-    /// cluster has an even number of voters, so it survives as many failures without the old one.
-    func replacement(of node: NodeName, on nodes: [NodeName]) -> NodeName? {
-        guard let old = configuration.members.first(where: { $0.id.node == node }),
-            let newest = configuration.members.last, newest.id.node != node, nodes.contains(newest.id.node),
-            !initial.contains(newest.id)
-        else { return nil }
-        let voters = configuration.members.count { $0.role != .nonVoter }
-        let isReplacement =
-            old.role == .nonVoter ? newest.role == .nonVoter : newest.role != .nonVoter && voters.isMultiple(of: 2)
-        return isReplacement ? newest.id.node : nil
     }
 }
 

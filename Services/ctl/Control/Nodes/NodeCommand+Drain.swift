@@ -8,8 +8,8 @@ extension NodeCommand {
             abstract: "Has other nodes lead all clusters that a node leads.",
             discussion: """
                 So nobody waits for an election when the node stops. It is done when the command ends; exits with 1 when \
-                the node still leads clusters, and lists them. The node may lead again if another one fails: stop it soon. \
-                'flotilla node undrain' gives it leaders again. The command tries for as long as --timeout says, for a \
+                the node still leads clusters, and lists them. Until its restart or 'flotilla node undrain', and for ten \
+                minutes at most, the node gets no leaders, unless no other member can lead. The command tries for as long as --timeout says, for a \
                 minute by default.
                 """)
 
@@ -36,12 +36,19 @@ extension NodeCommand {
         ) async throws -> (moved: Int, left: [LeaderTransfers.Failure]) {
             let end = ContinuousClock.now + (global.givenDuration ?? .seconds(60))
             var moved = 0
+            var isMarked = false
             while true {
                 let state = try await client.fleetState()
                 _ = try state.answer(of: name)
+                guard isMarked else {
+                    // Before the leaders are listed for good, so that no other command sends one there afterwards.
+                    try await client.markNode(name, asDrained: true)
+                    isMarked = true
+                    continue
+                }
                 let plan = LeaderPlan(away: name, in: state)
                 let stuck = plan.stuck.map {
-                    LeaderTransfers.Failure(cluster: $0, reason: "no other member can lead it now")
+                    LeaderTransfers.Failure(cluster: $0, reason: "no other member can lead it now, or its node is drained")
                 }
                 if plan.moves.isEmpty { return (moved, stuck) }
                 let transfers = try await client.transfer(plan.moves)
@@ -66,8 +73,11 @@ extension NodeCommand {
         func execute(_ context: ControlContext) async throws {
             let name = try NodeName(target.node)
             let transfers = try await global.withClient(context) { client in
-                let state = try await client.fleetState(awaiting: name, for: global.duration)
-                _ = try state.answer(of: name)
+                var state = try await client.fleetState(awaiting: name, for: global.duration)
+                if try state.answer(of: name).willingness == .drained {
+                    try await client.markNode(name, asDrained: false)
+                    state = try await client.fleetState()
+                }
                 return try await client.transfer(LeaderPlan(evenlyIn: state).moves.filter { $0.to == name })
             }
             if global.output == .json {

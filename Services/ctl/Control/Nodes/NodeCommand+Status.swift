@@ -8,7 +8,7 @@ extension NodeCommand {
             abstract: "Lists the nodes, or what is missing on one: members that are not there, or behind.",
             discussion: """
                 For each node: name, up or down, zone, members, leaders, members that are missing, members that are behind, \
-                address. With a node's name: each of its members that is missing, behind or not working, and how far it is.
+                address; then whether it is leaving, empty, drained or leads as a last resort. With a node's name: each of its members that is missing, behind or not working, and how far it is.
                 """,
             aliases: ["list", "ls"])
 
@@ -50,6 +50,10 @@ struct NodeStatus: Encodable {
     var address: String?
     var up: Bool
     var zone: String?
+    /// `active`, `leaving` or `empty`.
+    var mark: String
+    /// `willing`, `lastResort` or `drained`; missing if the node does not answer.
+    var willingness: String?
     var members: Int
     var leaders: Int
     /// Members of clusters that the node does not have.
@@ -60,29 +64,36 @@ struct NodeStatus: Encodable {
     private static let onItsWay: UInt64 = 1_000
 
     var line: String {
-        [
+        let notes = [mark == "active" ? nil : mark, willingness == "willing" ? nil : willingness].compactMap { $0 }
+        return ([
             name, up ? "up" : "down", zone ?? "-", "\(members.counted("member"))", "\(leaders.counted("leader"))",
             "\(missing) missing", "\(troubled.count { $0.behind ?? 0 > 0 }) behind", address ?? "-",
-        ].joined(separator: "\t")
+        ] + notes).joined(separator: "\t")
     }
 
     /// The nodes that have answered, that have not, and that only clusters still name.
     static func all(in state: FleetState) -> [NodeStatus] {
-        let named = state.clusters.flatMap { $0.members.map(\.node) }
+        // The remains of a cluster name members that may have been gone for long.
+        let living = state.clusters.filter(\.hasMemberServer)
+        let named = living.flatMap { $0.members.map(\.node) }
         let names = Set(state.nodes.map(\.node.name)).union(state.silent.compactMap(\.name)).union(named)
         var clusters: [NodeName: [FleetState.Cluster]] = [:]
         for cluster in state.clusters {
-            for member in cluster.members { clusters[member.node, default: []].append(cluster) }
+            for member in cluster.members where cluster.hasMemberServer || cluster.servers[member.node]?.state == "lost" {
+                clusters[member.node, default: []].append(cluster)
+            }
         }
         return names.sorted().map { NodeStatus($0, clusters[$0] ?? [], in: state) }
     }
 
     private init(_ name: NodeName, _ clusters: [FleetState.Cluster], in state: FleetState) {
-        let overview = state.nodes.first { $0.node.name == name }
+        let overview = state.overview(of: name)
         self.name = name.description
         up = overview != nil
         address = (overview?.node.address ?? state.silent.first { $0.name == name }?.address)?.description
-        zone = overview.flatMap { $0.zone.isEmpty ? nil : $0.zone }
+        zone = state.zone(of: name).flatMap { $0.isEmpty ? nil : $0 }
+        mark = "\(state.mark(of: name))"
+        willingness = overview.map { "\($0.willingness)" }
         members = clusters.count
         leaders = overview?.servers.count { $0.state == "leader" } ?? 0
         missing = overview == nil ? 0 : clusters.count { $0.servers[name] == nil }

@@ -8,13 +8,14 @@ struct RebalanceCommand: ControlCommand {
         abstract: "Spreads members over zones and nodes, and then leaders over nodes.",
         discussion: """
             For a fleet that has grown, or whose nodes were restarted. A member is moved by copying its data to the other \
-            node; clients notice nothing. If the command is interrupted, run it again. Nodes that are down keep their members.
+            node; clients notice nothing. If the command is interrupted, run it again. Nodes that are down keep their members. \
+            Nodes that are leaving get no members, and those that are drained or lead as a last resort get no leaders.
             """)
 
     @Flag(help: "Move leaders only, which copies nothing.") var leadersOnly = false
     @Option(
         help: ArgumentHelp(
-            "The nodes among which members are moved; all by default. Leave out a node that you retire.",
+            "The nodes among which members are moved; all by default.",
             valueName: "n1,n2,n3"))
     var nodes: String?
     @Option(help: ArgumentHelp("How many clusters are moved at a time.", valueName: "number")) var parallel = 4
@@ -30,10 +31,14 @@ struct RebalanceCommand: ControlCommand {
         let nodes = try GlobalOptions.nodes(nodes, of: "--nodes")
         let (members, leaders) = try await global.withClient(context) { client in
             var state = try await client.fleetState()
-            for node in nodes ?? [] { _ = try state.answer(of: node) }
+            try state.checkTargets(nodes)
             warn(state, context)
             var members = MemberMoves()
-            let planned = leadersOnly ? [] : MemberPlan(state, on: nodes).moves
+            let plan = leadersOnly ? nil : MemberPlan(state, on: nodes)
+            let planned = plan?.moves ?? []
+            for (cluster, reason) in plan?.skipped ?? [] {
+                context.errors.line("flotilla: \(cluster) keeps its members: \(reason)")
+            }
             if dryRun {
                 for move in planned { context.output.line("would move \(move)") }
                 for move in LeaderPlan(evenlyIn: state).moves {
@@ -56,9 +61,9 @@ struct RebalanceCommand: ControlCommand {
         try leaders.check()
     }
 
-    /// Names clusters that may have a member too many, since a move was interrupted.
+    /// Names clusters that may have a member too many. Below the format level that records moves, an interruption leaves one.
     private func warn(_ state: FleetState, _ context: ControlContext) {
-        let even = state.clusters.filter { ($0.leading?["voters"] ?? 1).isMultiple(of: 2) }.map(\.name.description)
+        let even = state.clusters.filter { $0.leading?["format_level"] ?? 0 == 0 && ($0.leading?["voters"] ?? 1).isMultiple(of: 2) }.map(\.name.description)
         guard !even.isEmpty else { return }
         let names = even.prefix(10).joined(separator: " ") + (even.count > 10 ? " …" : "")
         context.errors.line(

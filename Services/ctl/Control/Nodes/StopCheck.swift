@@ -6,7 +6,7 @@ struct StopCheck: Sendable {
     struct Obstacle: Equatable, Sendable, CustomStringConvertible {
         var cluster: ClusterName
         var reason: String
-        /// Whether the cluster has so few voters that it needs all of them. Waiting doesn't help then.
+        /// Whether the cluster is meant to have so few voters that it needs all of them. Waiting doesn't help then.
         var isSmall: Bool
 
         var description: String { "\(cluster): \(reason)" }
@@ -30,11 +30,15 @@ struct StopCheck: Sendable {
         let peers = Dictionary(
             state.nodes.map { node in (node.node.name, Set(node.peers.filter(\.isUp).map(\.name))) },
             uniquingKeysWith: { first, _ in first })
-        let clusters = Dictionary(state.clusters.map { ($0.name, $0) }, uniquingKeysWith: { first, _ in first })
+        let clusters = Dictionary(
+            state.clusters.compactMap { cluster in cluster.servers[node.node.name].map { ($0.uid, cluster) } },
+            uniquingKeysWith: { first, _ in first })
         obstacles = node.servers.compactMap { server in
             // What has no vote is not missed.
             guard !["stopped", "lost", "removed", "nonVoter", "promotable"].contains(server.state) else { return nil }
-            guard let cluster = clusters[server.cluster] else { return nil }
+            guard let cluster = clusters[server.uid] else {
+                return Obstacle(cluster: server.cluster, reason: "it has just been started", isSmall: false)
+            }
             return Self.obstacle(
                 to: node.node.name, server, cluster, committed: committed[server.cluster] ?? 0, peers: peers)
         }
@@ -47,9 +51,15 @@ struct StopCheck: Sendable {
         func obstacle(_ reason: String, isSmall: Bool = false) -> Obstacle {
             Obstacle(cluster: cluster.name, reason: reason, isSmall: isSmall)
         }
-        let voters = Int(clamping: (cluster.leading ?? server)["voters"] ?? UInt64(cluster.members.count))
+        let source = cluster.leading ?? server
+        let voters = Int(clamping: source["voters"] ?? UInt64(cluster.members.count))
+        // Nodes of earlier releases don't say. There every member that may be a learner counts.
+        let intended =
+            source["intended_voters"].map { Int(clamping: $0) }
+            ?? max(voters, cluster.members.count { cluster.servers[$0.node]?.state != "nonVoter" })
         let majority = voters / 2 + 1
         guard voters > 2 else {
+            guard intended <= 2 else { return obstacle("only \(voters) of its \(intended) voters have their vote yet") }
             return obstacle(voters == 2 ? "it has only 2 voters" : "it has no other voter", isSmall: true)
         }
         guard cluster.leading != nil else { return obstacle("it has no leader") }

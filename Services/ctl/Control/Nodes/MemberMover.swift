@@ -1,0 +1,195 @@
+import FlotillaClient
+import FlotillaMachines
+import FlotillaWire
+
+/// A member of a cluster that is to be on another node.
+struct MemberMove: Equatable, Sendable, CustomStringConvertible {
+    var cluster: ClusterName
+    var from: NodeName
+    var to: NodeName
+
+    var description: String { "\(cluster) from \(from) to \(to)" }
+}
+
+/// Moves the member of one cluster away from one node. The leader does the work, and records it in the log. So a move that
+/// was interrupted goes on, and another operator's move is waited for.
+struct MemberMover: Sendable {
+    /// How long the leader may refuse a change, and how long a new member may show no sign of life.
+    private static let patience = Duration.seconds(10)
+
+    /// Why a member can't be moved.
+    static let noFreeNode = "it has a member on each node that could take another; name more nodes with --to"
+
+    let client: FlotillaClient
+    let name: ClusterName
+    let from: NodeName
+    /// Whether the old node is up. What a node has that is down stays on its disk.
+    let isSourceUp: Bool
+    /// Chooses the node of the new member, which must be none of the given ones; `nil` if there is no such node.
+    let chooseTarget: @Sendable (_ members: [NodeName], _ refusing: [NodeName]) -> NodeName?
+
+    private var cluster: ClusterClient<Counter> { client.cluster(name, of: Counter.self) }
+
+    /// Moves the member, and deletes its data.
+    ///
+    /// - Returns: the move, once the leader has confirmed that the old member is gone; `nil` if there was no member to move.
+    func run() async throws -> MemberMove? {
+        var old: ServerUID?
+        var new: Member?
+        var refusing: [NodeName] = []
+        var limit = ContinuousClock.now + Self.patience
+        while true {
+            let members = try await cluster.members().configuration
+            do {
+                if let member = members.members.first(where: { $0.id.node == from }) {
+                    guard members.formatLevel >= .moves else { return try await moveStepByStep(member, members) }
+                    old = member.uid
+                    if members.move == nil {
+                        // The leader has given up the last attempt.
+                        if let failed = new.take() { refusing.append(failed.id.node) }
+                        new = try await begin(member, members, &refusing)
+                    }
+                    new = try await awaitOpenMove(of: member.uid) ?? new
+                    limit = .now + Self.patience
+                } else if try await deleteRemains(of: old, members) {
+                    // Another operator may have removed the member, and so ended its move.
+                    guard let new, members.member(new.uid) != nil else { return nil }
+                    return MemberMove(cluster: name, from: from, to: new.id.node)
+                }
+            } catch let error as FlotillaError where error.isPassing && .now < limit {
+                // Another change is under way, or the leader has changed. The next list shows what was done.
+            }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+    }
+
+    /// Has the leader add the new member.
+    ///
+    /// - Returns: the member; `nil` if its node has turned out to be leaving, and another one must be chosen.
+    private func begin(
+        _ old: Member, _ members: ClusterConfiguration, _ refusing: inout [NodeName]
+    ) async throws -> Member? {
+        let target = try target(members, refusing)
+        var new = old
+        do { new.uid = try await cluster.moveMember(old.uid, to: target).member } catch let error as FlotillaError
+            where error.code == .refused
+        {
+            refusing.append(target)
+            guard chooseTarget(members.members.map(\.id.node), refusing) != nil else { throw error }
+            return nil
+        }
+        new.id = ServerID(cluster: name, node: target)
+        return new
+    }
+
+    private func target(_ members: ClusterConfiguration, _ refusing: [NodeName]) throws -> NodeName {
+        if let target = chooseTarget(members.members.map(\.id.node), refusing) { return target }
+        let tried =
+            refusing.isEmpty ? "" : "; the move to \(refusing.map(\.description).joined(separator: ", ")) has failed"
+        throw FlotillaError(.refused, Self.noFreeNode + tried)
+    }
+
+    /// Waits until the open move has ended, whoever has begun it. If the member's own move makes no progress, it is
+    /// cancelled.
+    ///
+    /// - Returns: the new member, if it was the move of this member.
+    private func awaitOpenMove(of old: ServerUID) async throws -> Member? {
+        var watch = NewMemberWatch(client: client, patience: Self.patience)
+        var found: Member?
+        while true {
+            let list = try await cluster.members()
+            guard let move = list.configuration.move, let new = list.configuration.member(move.new) else {
+                return found
+            }
+            if move.old == old { found = new }
+            if let trouble = try await watch.trouble(of: new, in: list) {
+                guard move.old == old else { throw FlotillaError(.refused, "another move is stuck: \(trouble)") }
+                try await cluster.moveMember(old, to: from)
+                throw FlotillaError(.refused, "the move was cancelled: \(trouble)")
+            }
+            try await Task.sleep(for: .milliseconds(50))
+        }
+    }
+
+    /// Deletes what the node still has of the cluster, although the leader lists no member there.
+    ///
+    /// - Returns: `false` if the leader does not confirm that list.
+    private func deleteRemains(of old: ServerUID?, _ members: ClusterConfiguration) async throws -> Bool {
+        let id = ServerID(cluster: name, node: from)
+        guard members.formatLevel >= .moves else {
+            if isSourceUp { try await client.leaveAndDelete(id) }
+            return true
+        }
+        let meant = try await cluster.location().cluster
+        let remains =
+            isSourceUp ? try await client.servers(named: id)?.filter { $0.cluster == meant }.map(\.uid) ?? [] : []
+        for uid in Set(remains + [old].compactMap { $0 }).sorted() {
+            guard try await isRemoved(uid) else { return false }
+            if remains.contains(uid) { try await client.deleteServer(id, uid: uid) }
+        }
+        return true
+    }
+
+    /// Whether the removal of a server is committed. A list of members may be uncommitted, or from a deposed leader. A leader
+    /// denies a member only once a majority has confirmed it, and moving a member to its own node adds and loses nothing.
+    private func isRemoved(_ uid: ServerUID) async throws -> Bool {
+        do { try await cluster.moveMember(uid, to: from) } catch let error as FlotillaError
+            where error.code == .unknownMember
+        {
+            return true
+        }
+        return false
+    }
+
+    // MARK: Before the upgrade is finished
+
+    /// Adds and removes by itself, where the log can't record a move. An interruption leaves a member too many.
+    private func moveStepByStep(_ old: Member, _ members: ClusterConfiguration) async throws -> MemberMove {
+        let target = try target(members, [])
+        let added: MemberChanged
+        do {
+            added = try await cluster.addMember(
+                on: target, role: old.role == .nonVoter ? .nonVoter : .promotable(target: .zero))
+        } catch let error as FlotillaError where error.code == .outcomeUnknown {
+            throw FlotillaError(.refused, "\(name)@\(target) may have been added; if so, remove one: \(error.message)")
+        }
+        do {
+            try await awaitWork(of: added)
+            if try await cluster.leader() == old.id {
+                // If nobody can take over now, the leader removes itself, and the others elect another one.
+                do { try await cluster.transferLeadership(to: target) } catch is FlotillaError {}
+            }
+            if isSourceUp { try await client.leaveAndDelete(old.id) } else { try await cluster.removeMember(old.id) }
+        } catch let error as FlotillaError {
+            throw FlotillaError(
+                .refused,
+                "\(name)@\(target) was added, and \(old.id) may still be a member; remove one: \(error.message)")
+        }
+        return MemberMove(cluster: name, from: from, to: target)
+    }
+
+    /// Waits until a new member has its role and has applied its own entry.
+    private func awaitWork(of added: MemberChanged) async throws {
+        var watch = NewMemberWatch(client: client, patience: Self.patience)
+        while true {
+            let list = try await cluster.members()
+            guard let new = list.configuration.member(added.member) else {
+                throw FlotillaError(.unknownMember, "the new member was removed")
+            }
+            if new.isVoter || new.role == .nonVoter, let server = try await watch.server(new), server.state != "halted",
+                server["applied_index"] ?? 0 >= added.index.rawValue
+            {
+                return
+            }
+            if let trouble = try await watch.trouble(of: new, in: list) { throw FlotillaError(.refused, trouble) }
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+}
+
+extension FlotillaError {
+    /// Whether a change of the members may succeed in a moment, or has succeeded.
+    fileprivate var isPassing: Bool {
+        [.clusterChangeNotPermitted, .alreadyMember, .unknownMember, .outcomeUnknown, .overwritten].contains(code)
+    }
+}

@@ -1,0 +1,43 @@
+import FlotillaClient
+import FlotillaWire
+
+/// Finds out whether the new member of a move gets anywhere. A copy may take hours, so time alone says nothing.
+struct NewMemberWatch {
+    let client: FlotillaClient
+    /// How often the member's node is asked.
+    let patience: Duration
+    private var member: ServerUID?
+    private var nextCheck = ContinuousClock.now
+    /// How often the member was found with its vote, although the move is still open.
+    private var checksWithVote = 0
+
+    init(client: FlotillaClient, patience: Duration) {
+        self.client = client
+        self.patience = patience
+    }
+
+    /// The member's server, as its node shows it; `nil` if it has none.
+    func server(_ new: Member) async throws -> NodeOverview.Server? {
+        try await client.overview(of: new.id.node).servers.first { $0.uid == new.uid && $0.state != "lost" }
+    }
+
+    /// Why the move won't end; `nil` while it may.
+    mutating func trouble(of new: Member, in list: MemberList) async throws -> String? {
+        if member != new.uid { (member, nextCheck, checksWithVote) = (new.uid, .now + patience, 0) }
+        guard nextCheck <= .now else { return nil }
+        nextCheck = .now + patience
+        let node = new.id.node
+        let found: NodeOverview.Server?
+        do { found = try await server(new) } catch let error as FlotillaError {
+            return "node \(node) does not answer: \(error.message)"
+        }
+        guard let found else { return "node \(node) has not taken the new member; its log may say why" }
+        if found.state == "halted" || found.state == "stopped" { return "\(new.id) is \(found.state) \(found.note)" }
+        if let place = list.configuration.members.firstIndex(of: new), !list.isUp.isEmpty, !list.isUp[place] {
+            return "the leader can't reach node \(node)"
+        }
+        guard new.isVoter, found["applied_index"] ?? 0 >= found["commit_index"] ?? 0 else { return nil }
+        checksWithVote += 1
+        return checksWithVote < 3 ? nil : "too few members are up to do without the old one"
+    }
+}

@@ -1,0 +1,37 @@
+import ArgumentParser
+import FlotillaClient
+import FlotillaWire
+
+extension NodeCommand {
+    struct Meet: ControlCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Has a node connect to a node of another fleet, which makes the two fleets one.",
+            discussion: """
+                Nodes refuse each other if both fleets have had servers and have a node of the same name: most likely an \
+                address is wrong. Use this command if they do belong together. It can't be undone, and fails while a name is up \
+                in both fleets.
+                """)
+
+        @OptionGroup var target: Target
+        @Argument(help: ArgumentHelp("The node of the other fleet.", valueName: "name=host:port")) var other: String
+        @OptionGroup var global: GlobalOptions
+
+        func validate() throws { _ = try otherNode() }
+
+        private func otherNode() throws -> (name: NodeName, address: NodeAddress) {
+            let parts = other.split(separator: "=", maxSplits: 1).map(String.init)
+            guard parts.count == 2 else { throw ValidationError("'\(other)' is not name=host:port") }
+            do { return (try NodeName(parts[0]), try NodeAddress(parts[1])) } catch { throw ValidationError("\(error)") }
+        }
+
+        func execute(_ context: ControlContext) async throws {
+            let (name, other) = (try NodeName(target.node), try otherNode())
+            try await global.withClient(context) { try await $0.introduce(name, to: other.name, at: other.address) }
+            if global.output == .json {
+                try context.json(["connected": [name.description, other.name.description]])
+            } else {
+                context.output.line("\(name) is connected with a node \(other.name)")
+            }
+        }
+    }
+}

@@ -1,0 +1,112 @@
+import ArgumentParser
+import FlotillaClient
+import FlotillaWire
+
+struct ShrinkCommand: ControlCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "shrink",
+        abstract: "Makes a server the only member of its cluster. Unsafe: for when the majority is lost for good.",
+        discussion: """
+            \(Self.warning) If they must start, let it be only while this server's node runs: it tells them that they are out. \
+            The command asks all nodes. It refuses if a leader or a majority answers, or if another survivor has a later log. \
+            Without --yes nothing is done, and what would be is said.
+            """)
+
+    private static let warning = """
+        Acknowledged writes may be lost: all that are not in this server's log. The missing disks must never \
+        start again: their members could elect a leader and take commands, which would be lost.
+        """
+    /// How long a leader may take to notice that it has lost its majority.
+    private static let stepDownTime = Duration.seconds(4)
+
+    @OptionGroup var target: ServerCommand.Target
+    @Flag(help: "Do it.") var yes = false
+    @Flag(help: "Do it although the cluster may live, or another survivor has more.") var force = false
+    @OptionGroup var global: GlobalOptions
+
+    func execute(_ context: ControlContext) async throws {
+        let server = try ServerID(target.server)
+        try await global.withClient(context) { client in
+            guard !yes || !force else { return try await client.shrinkCluster(to: server) }
+            let survivors = try await survivors(server, client)
+            guard yes else { return explain(survivors, context) }
+            if let objection = survivors.objection {
+                throw ControlFailure(ControlFailure.refused, "nothing was done: \(objection). To shrink anyway, add --force")
+            }
+            try await client.shrinkCluster(to: server, uid: survivors.chosen.uid)
+        }
+        if yes { try context.show("alone", server, as: global.output) }
+    }
+
+    private func survivors(_ server: ServerID, _ client: FlotillaClient) async throws -> Survivors {
+        let end = ContinuousClock.now + Self.stepDownTime
+        while true {
+            let state = try await client.fleetState()
+            _ = try state.answer(of: server.node)
+            let clusters = state.clusters.filter { $0.servers[server.node]?.id == server && $0.id == global.id ?? $0.id }
+            guard let cluster = clusters.first(where: { $0.servers[server.node]?.state != "lost" }) ?? clusters.first,
+                let chosen = cluster.servers[server.node]
+            else { throw FlotillaError(.unknownServer, "node \(server.node) has no running server \(server)") }
+            let survivors = Survivors(chosen: chosen, among: Array(cluster.servers.values))
+            guard survivors.leader != nil, !survivors.areMajority, .now < end else { return survivors }
+            // A pause between two questions.
+            try await Task.sleep(for: .milliseconds(100))
+        }
+    }
+
+    /// Says what the server has, and who would be left out.
+    private func explain(_ survivors: Survivors, _ context: ControlContext) {
+        let found = survivors.chosen
+        context.output.line(Self.warning)
+        context.output.line(
+            "\(found.id) is \(found.state), led by \(found.leader?.description ?? "nobody"); its log ends at "
+                + "\(found["last_index"] ?? 0), in term \(found["last_term"] ?? 0), and \(found["commit_index"] ?? 0) is known to "
+                + "be committed. It would be the only one of \(found["members"] ?? 0) members.")
+        if let objection = survivors.objection {
+            context.output.line("Nothing was done, and --yes would be refused: \(objection).")
+        } else {
+            context.output.line("No survivor that answers has more. Nothing was done: add --yes to do it.")
+        }
+    }
+}
+
+/// The servers of a cluster that answer, and the one that is to be its only member.
+struct Survivors {
+    let chosen: NodeOverview.Server
+    /// Those whose logs are known, in order of their names.
+    private let all: [NodeOverview.Server]
+
+    init(chosen: NodeOverview.Server, among servers: [NodeOverview.Server]) {
+        self.chosen = chosen
+        all = servers.filter { $0.state != "lost" }.sorted { $0.id < $1.id }
+    }
+
+    var leader: NodeOverview.Server? { all.first { $0.state == "leader" } }
+
+    /// The server with the latest log: by the term of its last entry first. A deposed leader may have the longest log, and
+    /// yet lack acknowledged entries.
+    private var best: NodeOverview.Server { all.reduce(chosen) { Self.end(of: $0) < Self.end(of: $1) ? $1 : $0 } }
+
+    private static func end(of server: NodeOverview.Server) -> (UInt64, UInt64) {
+        (server["last_term"] ?? 0, server["last_index"] ?? 0)
+    }
+
+    /// Whether enough voters answer to elect a leader, once those that are stopped are started.
+    var areMajority: Bool {
+        let voters = all.count { !["removed", "nonVoter", "promotable"].contains($0.state) }
+        return 2 * UInt64(voters) > best["voters"] ?? .max
+    }
+
+    /// Why the cluster should not be shrunk to the chosen server; `nil` if nothing speaks against it.
+    var objection: String? {
+        // The same command may be repeated.
+        if chosen["voters"] == 1, chosen.state == "leader" { return nil }
+        if let leader { return "\(leader.id) leads the cluster" }
+        if areMajority, best["voters"] ?? 0 > 1 {
+            return "a majority answers, and can elect a leader: " + all.map { "\($0.id) (\($0.state))" }.joined(separator: ", ")
+        }
+        guard best.uid != chosen.uid else { return nil }
+        let (term, index) = Self.end(of: best)
+        return "\(best.id) has the later log, with its last entry \(index) in term \(term): shrink to that one"
+    }
+}
