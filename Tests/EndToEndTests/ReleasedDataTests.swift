@@ -3,7 +3,7 @@ import Testing
 
 /// Nodes and archivers go on with what those of a released version left.
 @Suite(.serialized) struct ReleasedDataTests {
-    static let releases = ["cce3636"]
+    static let releases = ["cce3636", "4a5ec97"]
 
     private func with(
         _ release: String, _ body: (ArchiverStage, ReleasedFleet.Contents) async throws -> Void

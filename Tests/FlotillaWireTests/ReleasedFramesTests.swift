@@ -8,7 +8,9 @@ struct ReleasedFramesTests {
     private static let folder = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
         .appendingPathComponent("Released")
 
-    @Test("A released version's frames are read as they were meant, and written the same", arguments: ["cce3636"])
+    @Test(
+        "A released version's frames are read as they were meant, and written the same",
+        arguments: ["cce3636", "4a5ec97"])
     func frames(release: String) throws {
         let file = Self.folder.appendingPathComponent("\(release)/frames.txt")
         let lines = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")

@@ -18,7 +18,7 @@ let package = Package(
                 .product(name: "FlotillaEmbedded", package: "flotilla"),
                 .product(name: "Hummingbird", package: "hummingbird"),
             ]),
-        // Written for an earlier release, and copied here from Tests/Released.
+        // Written for release 0.1, and copied here from Tests/Released.
         .executableTarget(
             name: "Jobs",
             dependencies: [
@@ -36,6 +36,16 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
                 .product(name: "UnixSignals", package: "swift-service-lifecycle"),
+            ]),
+        // Written for release 0.2, and copied here too.
+        .executableTarget(name: "Office", dependencies: [.product(name: "Flotilla", package: "flotilla")]),
+        .executableTarget(
+            name: "Hotel",
+            dependencies: [
+                .product(name: "FlotillaEmbedded", package: "flotilla"),
+                .product(name: "FlotillaCoding", package: "flotilla"),
+                .product(name: "Logging", package: "swift-log"),
+                .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             ]),
     ]
 )
