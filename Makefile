@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .PHONY: help build test test-debug lint format demo cluster bench bench-peers bench-check bench-codecs benchmarks \
-	simulate simulate-coverage mutants chaos compose-test programs package install clean \
+	simulate simulate-coverage mutants chaos soak compose-test programs package install clean \
 	test-sources test-build test-suites test-worlds test-pieces test-outside
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs \
@@ -136,6 +136,11 @@ chaos: ## kills nodes of three under load for ten minutes; nothing acknowledged 
 	ops/need-packages $(LIBRARIES)
 	ops/build-tests
 	FLOTILLA_CHAOS_SECONDS=$${FLOTILLA_CHAOS_SECONDS:-600} ops/run-tests --filter ChaosTests
+
+soak: ## operators change a fleet with faults for half an hour; every answer must be true (FLOTILLA_SOAK_SECONDS=1800)
+	ops/need-packages $(LIBRARIES)
+	ops/build-tests
+	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} ops/run-tests --filter SoakTests
 
 compose-test: ## brings up docker-compose.yml for real, kills the leader's container, and looks at what is left
 	ops/compose-test

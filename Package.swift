@@ -302,8 +302,10 @@ let testTargets: [Target] = [
             "FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", "FlotillaCommand",
             "FlotillaNodeCommand", "FlotillaArchiverCommand", "FlotillaExporterCommand", "FlotillaSimulation",
             "FlotillaSimulateCommand", "TrapNode", "Jobs", "Seats", "SeatsNode", "Accounts", "Bank", "BankNode",
-            "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", nioCore,
+            "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", "TenantHost", nioCore, nioPosix,
         ]),
+    // A program with a node in its process, for the soak test.
+    program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A node whose machine ends its process, for the tests of what follows from that.
     program(
         "TrapNode", in: "Tests/TrapNode",

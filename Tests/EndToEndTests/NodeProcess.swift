@@ -9,10 +9,10 @@ import Testing
 
 /// Where the binaries are that the tests run: what `FLOTILLA_BIN` names, or beside the tests themselves.
 enum Binaries {
-    static let directory: URL = {
-        if let path = ProcessInfo.processInfo.environment["FLOTILLA_BIN"] { return URL(filePath: path) }
-        return URL(filePath: CommandLine.arguments[0]).resolvingSymlinksInPath().deletingLastPathComponent()
-    }()
+    static let directory = ProcessInfo.processInfo.environment["FLOTILLA_BIN"].map { URL(filePath: $0) } ?? built
+
+    /// Where the tests are, and the programs that were built with them.
+    static let built = URL(filePath: CommandLine.arguments[0]).resolvingSymlinksInPath().deletingLastPathComponent()
 
     /// One of the programs of this package by its name; one of the system's by its path.
     static func path(_ name: String) -> URL {

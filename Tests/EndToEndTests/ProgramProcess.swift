@@ -12,7 +12,7 @@ final class ProgramProcess: Sendable {
     private let process: Mutex<Process>
 
     /// Starts a program whose standard output and error go to a file in `directory`.
-    private init(_ program: String, _ arguments: [String], directory: URL) throws {
+    init(_ program: String, _ arguments: [String], directory: URL) throws {
         self.program = program
         let name = Binaries.path(program).lastPathComponent
         output = directory.appending(path: "\(name)-\(UUID().uuidString).out")

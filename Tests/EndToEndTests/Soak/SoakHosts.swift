@@ -1,0 +1,145 @@
+import Flotilla
+import Foundation
+
+/// Three processes of `TenantHost`, which embed their nodes and create the same clusters, and what they have acknowledged.
+///
+/// Each addition adds one. So a sum that is acknowledged twice shows a lost write, or two clusters with one name.
+@MainActor final class SoakHosts {
+    private let stage: SoakStage
+    private let client: FlotillaClient
+    /// The sums that were acknowledged, by tenant.
+    private var sums: [String: Set<Int>] = [:]
+    /// How many additions each host has had acknowledged.
+    private var additions: [String: Int] = [:]
+
+    private var journal: SoakJournal { stage.journal }
+
+    /// The program is no part of a release, so `FLOTILLA_BIN` may lack it. Then the one of this build runs.
+    private static var program: String {
+        let given = Binaries.path("TenantHost").path()
+        if FileManager.default.fileExists(atPath: given) { return given }
+        return Binaries.built.appending(path: "TenantHost").path()
+    }
+
+    /// Starts the hosts, and waits until each of them works.
+    init(on stage: SoakStage) async throws {
+        self.stage = stage
+        let all = try await stage.takePorts(3)
+        for ports in all {
+            let name = "\(ports.address)".replacing(":", with: "-")
+            stage.nodes.append(
+                try SoakNode(name, ports: ports, program: Self.program, in: stage.directory, journal: stage.journal) {
+                    ["\(ports.address)", "\(ports.listen)", $0] + all.map { "\($0.address)" }
+                })
+        }
+        client = try stage.makeClient(preferring: 0)
+        try await stage.run(stage.nodes.map { node in { try await node.start() } })
+        try await waitForAdditions()
+    }
+
+    /// Reads what the hosts have printed. Then reads a tenant's sum, which must have all of that.
+    func check() async throws {
+        try readLines()
+        guard let tenant = sums.keys.sorted().suffix(4).randomElement() else { return }
+        journal.count("consistent read", succeeded: try await checkSum(of: tenant))
+    }
+
+    /// Gives a host an empty disk, if every cluster can do without the old one. Then waits until the hosts have healed.
+    func replaceDisk(of node: SoakNode) async throws {
+        journal.note("fault: kill \(node.name), to erase its disk")
+        try await node.stop()
+        var names: Set<String> = []
+        for other in stage.nodes where other !== node {
+            names.formUnion(try await other.overview().servers.map { "\($0.cluster)" })
+        }
+        // A consistent query shows that a cluster has a leader and a majority without the node.
+        var unproven = names.sorted()
+        let canLoseDisk = try await journal.hope(for: .seconds(20)) {
+            while let name = unproven.last, await answersQuery(name) { unproven.removeLast() }
+            return unproven.isEmpty
+        }
+        if canLoseDisk { try node.eraseDisk() }
+        journal.note("fault: \(node.name) starts with \(canLoseDisk ? "an empty disk" : "its disk for \(unproven)")")
+        try await node.start()
+        journal.count("fault emptyDisk", succeeded: canLoseDisk)
+        try await waitForMembers()
+    }
+
+    /// Waits until the hosts have healed, and checks the sum of every tenant.
+    func checkHealed() async throws {
+        try await waitForAdditions()
+        try await waitForMembers()
+        for tenant in sums.keys.sorted() {
+            try await journal.wait(until: "\(tenant) answers", about: tenant) { try await checkSum(of: tenant) }
+        }
+    }
+
+    private func readLines() throws {
+        for node in stage.nodes {
+            for line in node.takeNewLines() {
+                let words = line.split(separator: " ").map(String.init)
+                if words.first == "failed" { journal.count("create and add", succeeded: false) }
+                guard words.count == 3, words[0] == "added", let sum = Int(words[2]) else { continue }
+                if sums[words[1]] == nil { journal.count("new tenant") }
+                guard sums[words[1], default: []].insert(sum).inserted else {
+                    throw SoakFailure(
+                        "\(words[1]) has acknowledged the sum \(sum) twice: a write is lost, or two clusters have the name",
+                        about: words[1])
+                }
+                additions[node.name, default: 0] += 1
+                journal.count("create and add")
+            }
+        }
+    }
+
+    /// - Returns: whether the cluster has answered.
+    private func checkSum(of tenant: String) async throws -> Bool {
+        let least = sums[tenant]?.max() ?? 0
+        guard let sum = try? await client.counter(tenant).value() else { return false }
+        guard sum >= least else {
+            throw SoakFailure(
+                "a consistent read of \(tenant) gives \(sum), but \(least) was acknowledged", about: tenant)
+        }
+        return true
+    }
+
+    private func answersQuery(_ name: String) async -> Bool {
+        do {
+            if name.hasPrefix("tenant-") {
+                _ = try await client.counter(name).value()
+            } else {
+                _ = try await client.keyValue(name).get("key")
+            }
+            return true
+        } catch { return false }
+    }
+
+    private func waitForAdditions() async throws {
+        try readLines()
+        let before = additions
+        for node in stage.nodes {
+            try await journal.wait(until: "\(node.name) adds to a tenant's sum", about: node.name) {
+                try node.checkProcess()
+                try readLines()
+                return additions[node.name] != before[node.name]
+            }
+        }
+    }
+
+    /// Waits until the store and each tenant have a voting member on each host.
+    private func waitForMembers() async throws {
+        let names = sums.keys.sorted() + ["\(try Store.defaultID())"]
+        for node in stage.nodes {
+            var voting: Set<String> = []
+            for name in names where !voting.contains(name) {
+                try await journal.wait(until: "\(name) has a voter on \(node.name)", about: name) {
+                    let servers = try await node.overview().servers.filter {
+                        ["leader", "follower"].contains($0.state)
+                    }
+                    voting = Set(servers.map { "\($0.cluster)" })
+                    return voting.contains(name)
+                }
+            }
+        }
+    }
+}

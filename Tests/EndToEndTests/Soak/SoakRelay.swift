@@ -1,0 +1,94 @@
+import FlotillaWire
+import NIOCore
+import NIOPosix
+
+/// One connection to a relay. It waits for the hello, dials the node, and passes on what the network carries.
+final class SoakRelay: ChannelInboundHandler {
+    typealias InboundIn = ByteBuffer
+
+    private let target: UInt16
+    private let network: SoakNetwork
+    private var waiting = ByteBuffer()
+    private var hasDialled = false
+    private var node: (any Channel)?
+
+    init(to target: UInt16, in network: SoakNetwork) {
+        self.target = target
+        self.network = network
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        waiting.writeImmutableBuffer(Self.unwrapInboundIn(data))
+        if hasDialled { return passOn(from: context.channel) }
+        do {
+            guard let hello = try hello() else { return }
+            hasDialled = true
+            guard let port = network.admit(context.channel, with: hello, to: target) else {
+                return context.close(promise: nil)
+            }
+            dial(port, for: context.channel)
+        } catch { context.close(promise: nil) }
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        network.remove(context.channel)
+        node?.close(promise: nil)
+    }
+
+    /// The first frame; `nil` while a part of it is missing.
+    private func hello() throws -> Hello? {
+        guard let header = try waiting.withUnsafeReadableBytes({ try FrameHeader.load(from: $0, limit: 65_536) }),
+            let body = waiting.getSlice(at: FrameHeader.byteCount, length: header.bodyLength)
+        else { return nil }
+        var reader = WireReader(body)
+        return try Hello(from: &reader)
+    }
+
+    private func dial(_ port: UInt16, for dialler: any Channel) {
+        let dialled = dialler.eventLoop.makeCompletedFuture {
+            try SocketAddress(ipAddress: "127.0.0.1", port: Int(port))
+        }
+        .flatMap { [network] address in
+            ClientBootstrap(group: dialler.eventLoop)
+                .channelInitializer { channel in
+                    channel.eventLoop.makeCompletedFuture {
+                        try channel.pipeline.syncOperations.addHandler(WayBack(to: dialler, in: network))
+                    }
+                }
+                .connect(to: address)
+        }
+        dialled.assumeIsolated().whenComplete { result in
+            guard case .success(let node) = result else { return dialler.close(promise: nil) }
+            guard dialler.isActive else { return node.close(promise: nil) }
+            self.node = node
+            self.passOn(from: dialler)
+        }
+    }
+
+    private func passOn(from dialler: any Channel) {
+        guard let node else { return }
+        if network.carries(dialler) { node.writeAndFlush(waiting, promise: nil) }
+        waiting = ByteBuffer()
+    }
+
+    /// Passes on what the node sends.
+    private final class WayBack: ChannelInboundHandler {
+        typealias InboundIn = ByteBuffer
+
+        private let dialler: any Channel
+        private let network: SoakNetwork
+
+        init(to dialler: any Channel, in network: SoakNetwork) {
+            self.dialler = dialler
+            self.network = network
+        }
+
+        func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+            if network.carries(dialler) { dialler.writeAndFlush(Self.unwrapInboundIn(data), promise: nil) }
+        }
+
+        func channelInactive(context: ChannelHandlerContext) {
+            if network.carries(dialler) { dialler.close(promise: nil) }
+        }
+    }
+}

@@ -1,0 +1,40 @@
+import Testing
+
+/// The whole product under faults for a long time; `Tests/README.md` says what is checked, and which variables there are.
+@Suite @MainActor struct SoakTests {
+    /// A run of so many seconds must see each kind of command succeed `leastSuccesses` times.
+    private static let longRun = 1_800
+    private static let leastSuccesses = 20
+
+    @Test func `two operators change a fleet with faults, and every answer is true`() async throws {
+        try await SoakStage.with("fleet") { stage in
+            let fleet = try await SoakFleet(on: stage)
+            let inspector = SoakInspector(of: fleet)
+            let (first, second) = (SoakOperator("operator A", of: fleet), SoakOperator("operator B", of: fleet))
+            let faults = SoakFaults(on: stage) { try await fleet.replaceByStranger($0, for: $1) }
+            stage.startClock()
+            let actors: [SoakStage.Work] = [
+                { try await faults.run() }, { try await first.run() }, { try await second.run() },
+            ]
+            try await stage.run(actors, checking: inspector.checks)
+            try await stage.run([{ try await fleet.checkHealed() }], checking: inspector.checks)
+            try await fleet.checkDisks()
+            guard SoakStage.seconds >= Self.longRun else { return }
+            for kind in SoakOperator.Kind.allCases {
+                #expect(stage.journal.successes(of: kind.rawValue) >= Self.leastSuccesses, "\(kind.rawValue)")
+            }
+        }
+    }
+
+    @Test func `programs with embedded nodes share their clusters under faults`() async throws {
+        try await SoakStage.with("embedded") { stage in
+            let hosts = try await SoakHosts(on: stage)
+            let faults = SoakFaults(on: stage) { node, _ in try await hosts.replaceDisk(of: node) }
+            stage.startClock()
+            try await stage.run([{ try await faults.run() }], checking: [{ try await hosts.check() }])
+            try await hosts.checkHealed()
+            guard SoakStage.seconds >= Self.longRun else { return }
+            #expect(stage.journal.successes(of: "new tenant") >= Self.leastSuccesses)
+        }
+    }
+}

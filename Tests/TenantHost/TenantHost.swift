@@ -1,0 +1,54 @@
+import Flotilla
+import FlotillaEmbedded
+import FlotillaKernel
+import Foundation
+
+/// A program with a node in its process, which keeps a counter for each tenant in a cluster of its own.
+///
+/// Its arguments are its address, the address to listen on, its data directory, and the addresses of all hosts. It prints
+/// `added TENANT SUM` for each addition that is acknowledged.
+@main
+struct TenantHost {
+    /// A new tenant appears after so many seconds. All hosts read the same clock, so they create its cluster together.
+    private static let tenantInterval = 8
+
+    static func main() async throws {
+        let arguments = CommandLine.arguments
+        let listen = try NodeAddress(arguments[2])
+        let store = try StoreService(at: arguments[1], among: Array(arguments[4...]), in: arguments[3]) { node in
+            node.listen = listen
+            node.walFileBytes = 1 << 20
+            node.kernel.commandBytes = 65_536
+            // The disk of a busy machine must not end the node.
+            node.kernel.diskHangLimit = .seconds(300)
+        }
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask { try await store.run() }
+            group.addTask { try await serveTenants(store) }
+            try await group.next()
+            group.cancelAll()
+        }
+    }
+
+    private static func serveTenants(_ store: StoreService) async throws {
+        try await store.waitForLeader()
+        while true {
+            let newest = Int(Date().timeIntervalSince1970) / tenantInterval
+            // Older tenants come back too, so a host also meets clusters that others created while it was away.
+            let tenant = "tenant-\(newest - (Bool.random() ? 0 : Int.random(in: 1...3)))"
+            do {
+                let counter = try await store.client.create(tenant, machine: "counter", of: Counter.self)
+                say("added \(tenant) \(try await counter.add())")
+            } catch let error as FlotillaError {
+                say("failed \(tenant): \(error)")
+            }
+            // The pause limits the load.
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+
+    /// Writes a line at once, since the process may be killed at any moment.
+    private static func say(_ line: String) {
+        FileHandle.standardOutput.write(Data("\(line)\n".utf8))
+    }
+}
