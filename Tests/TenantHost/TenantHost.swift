@@ -5,8 +5,8 @@ import Foundation
 
 /// A program with a node in its process, which keeps a counter for each tenant in a cluster of its own.
 ///
-/// Its arguments are its address, the address to listen on, its data directory, and the addresses of all hosts. It prints
-/// `added TENANT SUM` for each addition that is acknowledged.
+/// Its arguments are its address, the address to listen on, its data directory, and the addresses of all hosts. It
+/// prints `added TENANT SUM` for each addition that is acknowledged.
 @main
 struct TenantHost {
     /// A new tenant appears after so many seconds. All hosts read the same clock, so they create its cluster together.

@@ -1,4 +1,4 @@
-/// Work of one kind that several tasks do. A check asks whether any of it has overlapped with the command that it judges.
+/// Work of one kind that several tasks do. A check asks whether any of it has overlapped with a command.
 @MainActor final class SoakActivity {
     /// The numbers of the pieces of work that are under way.
     private(set) var running: Set<Int> = []

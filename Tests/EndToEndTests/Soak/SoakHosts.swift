@@ -1,7 +1,7 @@
 import Flotilla
 import Foundation
 
-/// Three processes of `TenantHost`, which embed their nodes and create the same clusters, and what they have acknowledged.
+/// Three processes of `TenantHost`, which embed their nodes and create the same clusters.
 ///
 /// Each addition adds one. So a sum that is acknowledged twice shows a lost write, or two clusters with one name.
 @MainActor final class SoakHosts {
@@ -83,8 +83,8 @@ import Foundation
                 if sums[words[1]] == nil { journal.count("new tenant") }
                 guard sums[words[1], default: []].insert(sum).inserted else {
                     throw SoakFailure(
-                        "\(words[1]) has acknowledged the sum \(sum) twice: a write is lost, or two clusters have the name",
-                        about: words[1])
+                        "\(words[1]) has acknowledged the sum \(sum) twice: "
+                            + "a write is lost, or two clusters have the name", about: words[1])
                 }
                 additions[node.name, default: 0] += 1
                 journal.count("create and add")

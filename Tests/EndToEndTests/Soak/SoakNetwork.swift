@@ -5,7 +5,7 @@ import Synchronization
 
 /// Relays on loopback, one in front of each node. A node advertises the port of its relay.
 ///
-/// A relay reads the hello of each connection, which tells who has dialled. So a node can be cut off in both directions.
+/// A relay reads the hello of each connection, which names the dialler. So a cut holds in both directions.
 final class SoakNetwork: Sendable {
     /// Whom a node can't reach.
     enum Cut: CaseIterable {

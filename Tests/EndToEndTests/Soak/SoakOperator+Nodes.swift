@@ -51,7 +51,7 @@ extension SoakOperator {
         _ = try await forget(node)
     }
 
-    /// Whether each cluster has committed a write without the node that was just killed. Then it needs nothing of that disk.
+    /// Whether each cluster has committed a write without the node that was just killed. Then its disk can go.
     private func canLoseDisk() async throws -> Bool {
         let starts = fleet.starts.running
         guard try await journal.hope(for: .seconds(10), { fleet.starts.running.isDisjoint(with: starts) }) else {

@@ -38,6 +38,9 @@
         .remove, .drain, .rebalance, .retire, .replaceDisk,
     ]
 
+    /// With fewer clusters a node has little to move. More would be too much load for a small machine.
+    private static let clusterCount = 5...10
+
     let fleet: SoakFleet
     let commands: SoakCommandLine
     /// The generator of the current step. How much a step draws depends on the fleet, and must not change later steps.
@@ -70,7 +73,7 @@
         case .create: try await makeCluster(createCluster)
         case .restore: try await makeCluster(restoreCluster)
         case .startAgain: try await withCluster(startAgain)
-        case .delete: try await withCluster(where: { !SoakFleet.archived.contains($0.name) }, delete)
+        case .delete: try await deleteCluster()
         case .add: try await withCluster(where: { $0.leastSize == 3 }, addMember)
         case .remove: try await removeMember()
         case .rebalance: try await rebalance()
@@ -109,7 +112,11 @@
     }
 
     private func makeCluster(_ make: @MainActor () async throws -> Void) async throws {
-        // The limit keeps the load low.
-        if fleet.clusters.count < 10 { try await fleet.starts.perform(make) }
+        if fleet.clusters.count < Self.clusterCount.upperBound { try await fleet.starts.perform(make) }
+    }
+
+    private func deleteCluster() async throws {
+        guard fleet.clusters.count > Self.clusterCount.lowerBound else { return }
+        try await withCluster(where: { !SoakFleet.archived.contains($0.name) }, delete)
     }
 }

@@ -1,6 +1,6 @@
 import Testing
 
-/// The whole product under faults for a long time; `Tests/README.md` says what is checked, and which variables there are.
+/// The whole product under faults for a long time. `Tests/README.md` lists the checks and the variables.
 @Suite @MainActor struct SoakTests {
     /// A run of so many seconds must see each kind of command succeed `leastSuccesses` times.
     private static let longRun = 1_800
