@@ -13,8 +13,9 @@ extension Kernel {
     func createServer(_ request: PeerMessage.StartServer) throws(FlotillaError) -> HostedServer {
         let member = try memberHere(of: request)
         if let end = deletions.end(of: request.cluster) {
-            // If a leader has a later term than the end, one member has gone on alone before it heard of that end.
-            guard let joining = request.joining, joining.term > end.term else {
+            // If a leader has a later term than the end, one member has gone on alone before it heard of that end. After a
+            // shrink, terms say nothing: the end may be that of another survivor.
+            guard let term = request.joining?.term, term > end.term || term.rawValue >= RaftServer.termsSkipped else {
                 throw FlotillaError(.deleted, "cluster \(request.name) was deleted as a whole")
             }
             deletions.markAlive(request.cluster)
