@@ -33,7 +33,10 @@ extension Kernel {
             return FlotillaError(.refused, "node \(row.name) is not leaving: its decommission was cancelled")
         }
         let count = serversByUID.count + stopped.servers.count + lost.count
-        return count == 0 ? nil : FlotillaError(.refused, "node \(row.name) still has servers: \(count)")
+        guard count == 0 else { return FlotillaError(.refused, "node \(row.name) still has servers: \(count)") }
+        // A power failure would bring back a server whose deletion is not on disk.
+        guard disk.settled < disk.submitted || !output.records.isEmpty else { return nil }
+        return FlotillaError(.busy, "node \(row.name) is still writing that its servers are deleted")
     }
 
     /// Why a node may get no new member; `nil` if it may.
