@@ -31,6 +31,9 @@ extension Kernel {
         peers.contains { $0.name == node && $0.isUp && $0.link != nil }
     }
 
+    /// Whether the roster is on disk as it is now.
+    package var isRosterSaved: Bool { rosterBook.isSaved }
+
     /// How many bytes of entries are in memory.
     package var bytesInMemory: Int { memoryBytes }
 

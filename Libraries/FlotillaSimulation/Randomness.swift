@@ -36,4 +36,11 @@ package struct Randomness {
 
     /// One of some things.
     package mutating func pick<Thing>(_ things: [Thing]) -> Thing { things[number(0...(things.count - 1))] }
+
+    /// Things in a random order.
+    mutating func shuffled<Thing>(_ things: [Thing]) -> [Thing] {
+        var things = things
+        for place in things.indices { things.swapAt(place, number(place...things.count - 1)) }
+        return things
+    }
 }

@@ -91,6 +91,7 @@ package final class World {
             scheduler.after(0) { [executor] in executor.drain() }
         }
         network.monitor = { [unowned self] bytes, from, to in
+            checker.sends(bytes, from: from)
             if from < SimulatedNetwork.clientsStart, to < SimulatedNetwork.clientsStart {
                 checker.hear(bytes, from: from)
             }
@@ -330,10 +331,12 @@ package final class World {
 
     func heard(_ event: KernelEvent, from host: Int) {
         trace.add(scheduler.now, .told, UInt64(host), note: "\(event)")
+        checker.heard(event, from: host)
         switch event {
         case .machineHalted(let server, let reason):
             // A test of a machine wants to see that it fails.
             if isRemoved(server, from: host) || machines != nil || errs(server, on: host) { break }
+            if checker.hasAskedForReplacement(server, on: host) { break }
             if computers[host].code != .newest {
                 report.halted += 1
                 break

@@ -66,6 +66,9 @@ struct RosterBook {
 
     // MARK: Saving
 
+    /// Whether all changes are on disk.
+    var isSaved: Bool { savedVersion == version }
+
     /// Takes what is to be written next; `nil` if all is on disk, or a write is under way.
     mutating func takeToSave() -> Roster? {
         guard savingVersion == nil, savedVersion < version, !isOutOfSpace else { return nil }

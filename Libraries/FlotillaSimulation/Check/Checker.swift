@@ -33,6 +33,11 @@ package final class Checker {
     var durable = DurableLogs()
     var confirmations = ReadConfirmations()
     var departures = Departures()
+    var firstElections = FirstElections()
+    var sizes = ClusterSizes()
+    var damagedServers = DamagedServers()
+    var finalAnswers = FinalAnswers()
+    var borders = FleetBorders()
     /// When a cluster last had a voter that is alone, and so asks nobody, as far as changes of its members show.
     private(set) var lastAlone: [String: UInt64] = [:]
     /// The configurations that the server of a cluster on a host went by when it was last looked at, and the last that
@@ -68,6 +73,7 @@ package final class Checker {
             }
             seen[host, default: [:]][server.uid] = now
         }
+        checkNode(kernel, on: host)
         if kernel.goesOnWithHungDisk {
             world.fail(.kernel, "n\(host + 1) goes on though its disk does nothing any more")
         }
@@ -105,6 +111,8 @@ package final class Checker {
         }
         try readCommitted(of: server, on: host, truth, &seen)
         try checkConfiguration(of: server, before: seen.configuration)
+        if isNewTerm { try firstElections.check(server, on: host, in: world) }
+        if isNewTerm || server.core.configurationIndex != seen.configuration { try sizes.check(server) }
         note(server, on: host, isNewTerm: isNewTerm, &seen)
     }
 
@@ -235,6 +243,7 @@ package final class Checker {
     /// A process has opened its directory and read its log.
     func recovered(_ recovered: RecoveredNode, on host: Int, node: NodeID, incarnation: Incarnation) {
         for server in recovered.servers { durable.recovered(server, stored: storedLines(of: server, on: host)) }
+        checkRecovery(recovered, of: node, on: host)
         // An old copy of a disk has forgotten what was promised since. The others must notice.
         guard !world.computers[host].isOldCopy else { return }
         if let before = incarnations[node], incarnation <= before {
@@ -255,12 +264,18 @@ package final class Checker {
     /// which it has given answers that are still on their way.
     func forget(_ host: Int) {
         seen[host] = nil
+        firstElections.forget(host)
+        damagedServers.forget(host)
+        borders.forget(host)
         for name in configurations.keys.sorted() { noteUndone(name, on: host) }
     }
 
-    /// Notes what the servers of a node go by.
+    /// Notes what the servers of a node go by, after an operator has done something there.
     func noteConfigurations(of kernel: Kernel, on host: Int) {
-        for server in kernel.hostedServers { noteConfigurations(of: server, on: host) }
+        for server in kernel.hostedServers {
+            noteConfigurations(of: server, on: host)
+            sizes.accept(server)
+        }
     }
 
     private func noteConfigurations(of server: HostedServer, on host: Int) {
@@ -348,6 +363,11 @@ package final class Checker {
     ) throws(Violation) {
         let rival = departures.isVoter(server, of: cluster) ? nil : rivals.truth(of: cluster, endingAt: index, in: term)
         try (rival ?? truth(of: cluster)).ends(at: index, in: term, on: host)
+    }
+
+    /// Whether the end of a server's cluster is committed, in the history that the server belongs to.
+    func hasEnded(_ server: ServerUID, of cluster: ClusterID) -> Bool {
+        (rivals.truth(of: server) ?? truth(of: cluster)).hasEnded
     }
 
     /// A cluster begins with what another has through an entry.

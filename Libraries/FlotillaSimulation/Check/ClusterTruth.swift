@@ -52,9 +52,13 @@ final class ClusterTruth {
 
     /// Whether some log has had an entry of a term at an index that ends the cluster.
     func hasEnd(at index: LogIndex, in term: Term) -> Bool {
-        let checksum = UInt32(EntryKind.endOfLife.rawValue) << 24
-        return entries[Place(index: index.rawValue, term: term.rawValue)]?.checksum == checksum
+        entries[Place(index: index.rawValue, term: term.rawValue)]?.checksum == Self.endChecksum
     }
+
+    /// Whether the entry that ends the cluster is committed. A server may be deleted in the turn in which it commits that.
+    var hasEnded: Bool { end != nil || committed.contains { $0.checksum == Self.endChecksum } }
+
+    private static let endChecksum = UInt32(EntryKind.endOfLife.rawValue) << 24
 
     /// Whether some log has had an entry of a term at an index.
     func hasSeen(_ index: LogIndex, _ term: Term) -> Bool {

@@ -37,6 +37,12 @@ struct Departures {
         members[cluster]?.configuration.isVoter(server) ?? false
     }
 
+    /// Whether a server is a member that is not lost, and that no operator deletes.
+    func mustStay(_ server: ServerUID, in cluster: ClusterID) -> Bool {
+        members[cluster]?.configuration.member(server) != nil && !permitted.contains(cluster) && !lost.contains(server)
+            && !condemned.contains(server)
+    }
+
     /// A cluster goes on otherwise than its members had committed.
     mutating func forget(_ cluster: ClusterID) { members[cluster] = nil }
 
@@ -51,9 +57,7 @@ struct Departures {
             throw Violation(
                 .durability, "n\(host + 1) gives up server \(uid), a member of the history that its operator keeps")
         case .serverDeleted(let uid, let cluster, index: .zero, term: Tombstone.serverOnly):
-            guard members[cluster]?.configuration.member(uid) != nil, !permitted.contains(cluster), !lost.contains(uid),
-                !condemned.contains(uid), wasWhole(uid)
-            else { return }
+            guard mustStay(uid, in: cluster), wasWhole(uid) else { return }
             throw Violation(
                 .durability, "n\(host + 1) deletes server \(uid), a member of a cluster that nobody has ended")
         default: break

@@ -18,6 +18,12 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case kernel = "the kernel"
         case client = "the client protocol"
         case mutualExclusion = "mutual exclusion"
+        case uniqueName = "one name is one cluster"
+        case clusterSize = "a move or a repair keeps the size"
+        case damagedVoter = "a damaged server votes until it is removed"
+        case finalAnswer = "what is reported as gone stays gone"
+        case forgottenNode = "a forgotten node serves nothing"
+        case separateFleets = "two fleets stay apart"
     }
 
     package var rule: Rule

@@ -186,6 +186,15 @@ package final class Computer {
         isOldCopy = true
     }
 
+    /// Puts another disk in while no process runs. The node of the one that is taken out is only away.
+    ///
+    /// - Parameter other: `nil` for an empty one.
+    /// - Returns: the disk that was in.
+    func swapDisk(for other: DiskCopy?) -> DiskCopy {
+        defer { if let other { disk.restore(other) } else { disk.wipe() } }
+        return disk.copy()
+    }
+
     /// Whether its disk is that of a node, as far as a process on it has found out.
     func hosts(_ node: NodeID) -> Bool { lastNodeID == node }
 

@@ -18,6 +18,9 @@ final class Petitioner: ClientConnectionOwner {
     private var settled: Set<UInt64> = []
     private var refusals: [UInt64: FlotillaError] = [:]
     private var sent: [Int: [UInt64]] = [:]
+    private var requests: [UInt64: ClientRequest] = [:]
+    /// The commands and queries that were sent to a cluster after it was reported as deleted.
+    private var afterDeletion: Set<UInt64> = []
 
     init(world: World) { self.world = world }
 
@@ -30,7 +33,9 @@ final class Petitioner: ClientConnectionOwner {
     ///
     /// - Returns: the number under which the response is kept.
     func ask(_ request: ClientRequest, of node: Int) -> UInt64 {
-        send(to: node) { buffer, number in
+        world.checker.asked(request, of: node)
+        return send(to: node) { buffer, number in
+            requests[number] = request
             buffer.writeFrame(request.frameType, correlation: number) { request.encodeBody(into: &$0) }
         }
     }
@@ -78,6 +83,7 @@ final class Petitioner: ClientConnectionOwner {
         _ encode: (inout ByteBuffer, UInt64) -> Void
     ) -> UInt64 {
         send(to: node) { buffer, number in
+            if world.checker.finalAnswers.isDeleted(server) { afterDeletion.insert(number) }
             buffer.writeFrame(.commands) { buffer in
                 let start = buffer.writerIndex
                 CommandBatch.begin(target: server, into: &buffer)
@@ -109,6 +115,7 @@ final class Petitioner: ClientConnectionOwner {
         _ server: ServerUID, on node: Int, _ consistency: QueryConsistency, _ encode: (inout ByteBuffer) -> Void
     ) -> UInt64 {
         send(to: node) { buffer, number in
+            if consistency == .consistent, world.checker.finalAnswers.isDeleted(server) { afterDeletion.insert(number) }
             buffer.writeFrame(.queries) { buffer in
                 let start = buffer.writerIndex
                 QueryBatch.begin(target: server, consistency: consistency, into: &buffer)
@@ -184,6 +191,9 @@ final class Petitioner: ClientConnectionOwner {
                 var results: [(number: UInt64, index: LogIndex, bytes: ByteBuffer)] = []
                 let term = try ResultBatch.decode(body) { results.append(($0, $1, $2)) }.term
                 for result in results {
+                    if afterDeletion.contains(result.number) {
+                        world.fail(.finalAnswer, "n\(connection.node + 1) answers for a cluster that was deleted")
+                    }
                     entries[result.number] = AppliedEntry(index: result.index, term: term)
                     answers[result.number] = result.bytes
                     settled.insert(result.number)
@@ -199,7 +209,10 @@ final class Petitioner: ClientConnectionOwner {
                 }
             case .sessionEvents:
                 for case .message(let bytes, _) in try SessionEvents(wholePiece: body).events { messages.append(bytes) }
-            default: responses[correlation] = try ClientResponse.decode(type, body: body)
+            default:
+                responses[correlation] = try ClientResponse.decode(type, body: body)
+                guard let request = requests[correlation], let response = responses[correlation] else { break }
+                world.checker.answered(request, with: response)
             }
         } catch {
             world.fail(.client, "a petitioner can't read what it is sent: \(error)")

@@ -47,6 +47,12 @@ package struct Trial: Equatable, Sendable {
         case secondMember = "the only member has a damaged entry, and gets a second member"
         case lateMember = "members are deleted while others can't hear of it"
         case emptyNode = "a node comes back empty, and its member is replaced"
+        case rivalStarts = "several clusters of one name are started at the same time"
+        case moves = "two operators move members while leaders crash and members are lost"
+        case decommission = "a node is decommissioned"
+        case damagedMembers = "members are damaged whose votes are needed"
+        case stoppedMembers = "a cluster is deleted while members are stopped"
+        case secondFleet = "a node of another fleet has the name and the address of a known one"
 
         /// What it is called in commands.
         package var name: String { "\(self)" }
@@ -84,6 +90,12 @@ package struct Trial: Equatable, Sendable {
         .administrators, .administrators, .secondMember, .lateMember, .emptyNode,
     ]
 
+    /// What tests the rules for names, members and nodes. Those that need luck come twice.
+    private static let kindsForFleets: [Kind] = [
+        .rivalStarts, .rivalStarts, .moves, .moves, .decommission, .damagedMembers, .damagedMembers, .stoppedMembers,
+        .secondFleet, .forgottenNode,
+    ]
+
     /// The trials of a seed: one in more than half of all worlds, and more where a world has little else.
     ///
     /// - Parameter kind: the only kind there is to be, in every world; `nil` for any.
@@ -117,10 +129,11 @@ package struct Trial: Equatable, Sendable {
         let forMembers = draw(from: kindsForMembers, perMille: 200, &random)
         random = Randomness.of("trial of carried values", seed: seed)
         let forCarrying = draw(from: [.carriedValues], perMille: 40, &random)
+        random = Randomness.of("trial of fleets", seed: seed)
+        let forFleets = draw(from: kindsForFleets, perMille: 450, &random)
         return [
             forCarrying, forClients, forMembers, forHandovers, forRepairs, forDisks, forOperators, forLocks,
-            forTransfers, forRivals,
-            forFeatures,
+            forTransfers, forRivals, forFeatures, forFleets,
         ].flatMap(\.self)
     }
 

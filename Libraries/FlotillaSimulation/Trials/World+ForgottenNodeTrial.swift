@@ -6,7 +6,7 @@ import FlotillaWire
 /// Nodes that never return, as far as anybody knows.
 extension World {
     /// The members of a node are removed, it is turned off for good, and the fleet forgets it, which is refused as long as it has a
-    /// member. When it comes back weeks later all the same, nobody lets it in. With an empty disk it is another node, and gets
+    /// member. When it comes back weeks later all the same, nobody lets it in, and it serves nothing. With an empty disk it is another node, and gets
     /// members again.
     func tryForgottenNode(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
         guard let gone = nodes.first(where: { canSpare([$0]) }) else { return true }
@@ -37,12 +37,36 @@ extension World {
         turnOn(gone, &random)
         guard serve([gone] + others) else { return false }
         if isLetIn(gone, by: others) { fail(.recovery, "\(name) is let in, which the fleet has forgotten") }
+        guard servesNothing(gone, petitioner, &random) else { return false }
         replaceDisk(of: gone, &random)
         guard reached("connect with \(name)", advance(for: Self.healLimit) { self.areConnected(nodes) }) else {
             return false
         }
         for cluster in [request.cluster] + clusters { guard renew(cluster, on: gone) else { return false } }
         return end(request.cluster, petitioner) && isGone(request.cluster)
+    }
+
+    /// Waits until a node knows that it is forgotten, and asks it for something. It must still know that after a restart in which it
+    /// reaches nobody. The checker sees what it sends.
+    private func servesNothing(_ host: Int, _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let knows = advance(for: Self.healLimit) { self.checker.borders.isForgotten(host) }
+        guard reached("tell n\(host + 1) that it is forgotten", knows) else { return false }
+        _ = petitioner.ask(.listClusters(after: nil), of: host)
+        let isStored = advance(for: Self.healLimit) { self.computers[host].serving?.kernel?.isRosterSaved ?? false }
+        guard reached("store the roster of n\(host + 1)", isStored) else { return false }
+        wait(500_000_000)
+        let others = computers.indices.filter { $0 != host }
+        cut(host, from: others)
+        defer { join(host, with: others) }
+        turnOff(host, &random)
+        turnOn(host, &random)
+        guard serve([host]) else { return false }
+        if !checker.borders.isForgotten(host) {
+            fail(.forgottenNode, "n\(host + 1) does not know after a restart that it is forgotten")
+        }
+        _ = petitioner.ask(.listClusters(after: nil), of: host)
+        wait(1_000_000_000)
+        return true
     }
 
     /// Whether some node is connected with one that it must keep out, within some seconds.
@@ -67,7 +91,7 @@ extension World {
     /// Removes the members on a node from all clusters.
     ///
     /// - Returns: whether no other node knows any more there.
-    private func retire(_ host: Int) -> Bool {
+    func retire(_ host: Int) -> Bool {
         let name = computers[host].name
         func hasMember(_ configuration: ClusterConfiguration) -> Bool {
             configuration.members.contains { $0.id.node == name }

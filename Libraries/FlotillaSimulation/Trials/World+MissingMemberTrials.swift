@@ -74,11 +74,23 @@ extension World {
         {
             fail(.recovery, "the member on an empty node is replaced though no operator has asked for it")
         }
-        for other in others where !isAutomatic {
-            _ = answer(to: .rebuildNode(computers[host].name), of: other, by: petitioner)
+        guard isAutomatic || rebuild(host, at: random.pick(others), restarting: others, petitioner, &random) else {
+            return false
         }
         guard hasThreeVoters(cluster), clusters(on: host).allSatisfy({ renew($0, on: host) }) else { return false }
         return end(cluster, petitioner) && isGone(cluster)
+    }
+
+    /// Tells one node that the earlier disk of another is gone. That must hold even if nodes lose power right after the answer.
+    private func rebuild(
+        _ host: Int, at node: Int, restarting others: [Int], _ petitioner: Petitioner, _ random: inout Randomness
+    ) -> Bool {
+        let response = answer(to: .rebuildNode(computers[host].name), of: node, by: petitioner)
+        guard reached("rebuild n\(host + 1): \(said(response))", response == .done) else { return false }
+        let restarted = others.filter { _ in random.chance(perMille: 500) }
+        for other in restarted { turnOff(other, &random) }
+        for other in restarted { turnOn(other, &random) }
+        return serve(others)
     }
 
     /// Waits until three members of a cluster run, and each knows that all three vote.

@@ -62,6 +62,14 @@ extension World {
         computers.filter { $0.serving?.kernel?.hasAnything(of: cluster) ?? false }.map(\.name)
     }
 
+    /// Has a node delete one server, whatever its cluster says.
+    func delete(_ server: ServerUID, of name: ClusterName, on host: Int, _ petitioner: Petitioner) -> Bool {
+        checker.departures.permit(server)
+        let request = ClientRequest.fleet(.controlServer(name, server, .delete, timeoutMilliseconds: 5_000))
+        let response = answer(to: request, of: host, by: petitioner)
+        return reached("delete the server on n\(host + 1): \(said(response))", response == .done)
+    }
+
     // MARK: Members
 
     /// Whether all clusters have a majority on other computers than these. Those that have none anyway do not count.

@@ -158,14 +158,8 @@ extension World {
         let joins = pairs(of: members, cuttingOff: isUndone ? rivals : members).map { Step.join($0, $1) }
         let restarts = (0..<random.number(0...2)).map { _ in Step.restart(random.pick(members)) }
         // Members that hear of one that has gone on alone go with their history. So that one must be gone before.
-        if isUndone { return shuffled(deletions + restarts, &random) + shuffled(joins + restarts, &random) }
-        return shuffled(deletions + joins + restarts + members[1...].map { Step.add($0) }, &random)
-    }
-
-    private func shuffled(_ steps: [Step], _ random: inout Randomness) -> [Step] {
-        var steps = steps
-        for place in steps.indices { steps.swapAt(place, random.number(place...steps.count - 1)) }
-        return steps
+        if isUndone { return random.shuffled(deletions + restarts) + random.shuffled(joins + restarts) }
+        return random.shuffled(deletions + joins + restarts + members[1...].map { Step.add($0) })
     }
 
     private func take(

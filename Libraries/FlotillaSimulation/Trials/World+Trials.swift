@@ -13,9 +13,8 @@ extension World {
         guard machines == nil else { return true }
         trialsHeld += 1
         var random = Randomness.of("details", seed: trial.seed)
-        var nodes = computers.filter { $0.serving != nil && !$0.isDamaged }.map(\.number)
+        let nodes = random.shuffled(computers.filter { $0.serving != nil && !$0.isDamaged }.map(\.number))
         guard nodes.count >= 3 else { return true }
-        for place in nodes.indices { nodes.swapAt(place, random.number(place...nodes.count - 1)) }
         note("it is tried whether \(trial)")
         report.count("trial: \(trial)")
         let petitioner = Petitioner(world: self)
@@ -69,6 +68,12 @@ extension World {
         case .secondMember: trySecondMember(nodes, petitioner, &random)
         case .lateMember: tryLateMember(nodes, petitioner, &random)
         case .emptyNode: tryEmptyNode(nodes, petitioner, &random)
+        case .rivalStarts: tryRivalStarts(nodes, petitioner, &random)
+        case .moves: tryMoves(nodes, petitioner, &random)
+        case .decommission: tryDecommission(nodes, petitioner, &random)
+        case .damagedMembers: tryDamagedMembers(nodes, petitioner, &random)
+        case .stoppedMembers: tryStoppedMembers(nodes, petitioner, &random)
+        case .secondFleet: trySecondFleet(nodes, petitioner, &random)
         }
     }
 

@@ -1,0 +1,98 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaStorage
+import FlotillaWire
+
+/// Members that move to other nodes.
+extension World {
+    /// What goes wrong during a move.
+    private enum MoveTrouble {
+        /// Whoever leads crashes, up to three times.
+        case crashes
+        /// The old member or another one is deleted while the new one can't be reached.
+        case lostMember
+        /// The node of the new member is decommissioned.
+        case leavingTarget
+    }
+
+    /// Two operators move members at the same time, while something goes wrong. Each move must come to an end, and leave as many voters as
+    /// there were.
+    func tryMoves(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
+        let size = min(nodes.count - 1, random.pick([1, 2, 3, 3, 3, 3]))
+        let request = startRequest(&random, on: Array(nodes.prefix(size)))
+        let cluster = request.cluster
+        guard start(request, by: petitioner, at: nodes[0]), canMove(cluster, petitioner) else { return false }
+        for _ in 0..<random.number(1...3) {
+            guard takesCommands(cluster, from: petitioner), isAtRest(cluster, size: size),
+                let (host, leader) = leader(of: cluster)
+            else { return false }
+            let members = leader.core.configuration.members
+            let free = nodes.filter { node in !members.contains { $0.id.node == computers[node].name } }
+            let trouble = random.pick(
+                [.crashes, .leavingTarget] + (size == 3 ? [MoveTrouble.lostMember, .lostMember] : []))
+            let target = random.pick(free)
+            let others = nodes.filter { $0 != target }
+            if trouble == .lostMember { cut(target, from: others) }
+            let asked = [target, trouble == .lostMember ? target : random.pick(free)].map { node in
+                let change = MemberChange.move(random.pick(members).uid, to: computers[node].name)
+                return petitioner.ask(
+                    .changeMembers(leader.uid, change, waits: true, timeoutMilliseconds: 3_000), of: host)
+            }
+            switch trouble {
+            case .crashes: guard crashLeaders(of: cluster, among: nodes, &random) else { return false }
+            case .lostMember:
+                guard lose(random.pick(members), of: cluster, petitioner) else { return false }
+                wait(random.time(0...3_000_000_000))
+                join(target, with: others)
+            case .leavingTarget:
+                wait(random.time(0...100_000_000))
+                guard mark(target, .leaving, at: host, petitioner) else { return false }
+            }
+            _ = advance(for: 4_000_000_000) { asked.allSatisfy { petitioner.response($0) != nil } }
+            guard isAtRest(cluster, size: size), trouble != .leavingTarget || activate(target, among: nodes, petitioner)
+            else { return false }
+        }
+        return takesCommands(cluster, from: petitioner) && end(cluster, petitioner) && isGone(cluster)
+    }
+
+    /// Finishes the upgrade, and waits until a cluster has the format level for moves.
+    func canMove(_ cluster: ClusterID, _ petitioner: Petitioner) -> Bool {
+        guard let host = servers(of: cluster).first?.host else { return false }
+        _ = answer(to: .fleet(.approveFormatLevel(.moves)), of: host, by: petitioner)
+        let hasLevel = advance(for: Self.healLimit) {
+            self.leader(of: cluster)?.server.core.committedConfiguration.formatLevel ?? .original >= .moves
+        }
+        return reached("raise the format level: \(state(of: cluster))", hasLevel)
+    }
+
+    /// Waits until a cluster has so many members, all of them voters that know it.
+    func isAtRest(_ cluster: ClusterID, size: Int) -> Bool {
+        let isAtRest = advance(for: Self.healLimit) { [self] in
+            guard let leader = leader(of: cluster)?.server.core, leader.membershipRefusal == nil else { return false }
+            let level = servers(of: cluster).filter {
+                leader.configuration.isVoter($1.uid) && $1.core.commitIndex >= leader.configurationIndex
+            }
+            return leader.configuration.members.count == size && level.count == size
+        }
+        return reached("have \(size) voters and no other member: \(state(of: cluster))", isAtRest)
+    }
+
+    private func crashLeaders(of cluster: ClusterID, among nodes: [Int], _ random: inout Randomness) -> Bool {
+        for _ in 0..<random.number(1...3) {
+            _ = advance(for: Self.healLimit) { self.leader(of: cluster) != nil }
+            wait(random.time(0...random.pick([20_000_000, 300_000_000])))
+            guard let host = leader(of: cluster)?.host else { continue }
+            turnOff(host, &random)
+            wait(random.time(0...1_500_000_000))
+            turnOn(host, &random)
+        }
+        return serve(nodes)
+    }
+
+    /// Deletes a member once the move is open.
+    private func lose(_ member: Member, of cluster: ClusterID, _ petitioner: Petitioner) -> Bool {
+        _ = advance(for: 1_000_000_000) { self.leader(of: cluster)?.server.core.committedConfiguration.move != nil }
+        guard let (host, server) = servers(of: cluster).first(where: { $1.uid == member.uid }) else { return true }
+        return delete(server.uid, of: trialName, on: host, petitioner)
+    }
+}
