@@ -20,6 +20,7 @@ tests:
       - {series: 'flotilla_servers_in_state{node="n1", state="leader"}', values: '10x400'}
       - {series: 'flotilla_servers_in_state{node="n1", state="halted"}', values: '0x400'}
       - {series: 'flotilla_lost_servers{node="n1"}', values: '0x400'}
+      - {series: 'flotilla_duplicate_names{node="n1"}', values: '0x400'}
       - {series: 'flotilla_differences_total{node="n1"}', values: '0x400'}
       - {series: 'flotilla_peer_missing_members{node="n1", peer="n2"}', values: '0x400'}
       # Ten elections at the start of a fleet with ten clusters.
@@ -105,6 +106,24 @@ tests:
         exp_samples:
           - {labels: '{alertname="FlotillaMembersDiffer", severity="critical"}', value: 1}
       - {expr: 'ALERTS', eval_time: 70m, exp_samples: []}
+
+  - name: two clusters with one name
+    interval: 10s
+    input_series:
+      - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
+      # n1 and n4 meet after five minutes, and one cluster is deleted ten minutes later. n2 has a member of neither.
+      - {series: 'flotilla_duplicate_names{node="n1"}', values: '0x29 1x59 0x110'}
+      - {series: 'flotilla_duplicate_names{node="n2"}', values: '0x200'}
+      - {series: 'flotilla_duplicate_names{node="n4"}', values: '0x29 1x59 0x110'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 5m50s, exp_samples: []}
+      - expr: 'count by (alertname, severity, node) (ALERTS{alertstate="firing"})'
+        eval_time: 6m10s
+        exp_samples:
+          - {labels: '{alertname="FlotillaDuplicateName", severity="critical", node="n1"}', value: 1}
+          - {labels: '{alertname="FlotillaDuplicateName", severity="critical", node="n4"}', value: 1}
+      - {expr: 'ALERTS', eval_time: 16m, exp_samples: []}
 
   - name: all nodes go at once
     interval: 10s

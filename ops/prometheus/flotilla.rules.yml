@@ -46,9 +46,10 @@ groups:
           runbook: docs/runbook.md#flotillaserverhalted
           summary: "{{ $value }} servers on {{ $labels.node }} are halted"
           description: >-
-            A halted server applies nothing and does not lead until somebody sees to it. `flotilla overview --node
-            {{ $labels.node }}` says why. If its machine failed, or the node does not have it: bring a version that works
-            to the node, then `flotilla server restart CLUSTER@{{ $labels.node }} --retry-apply`.
+            A halted server votes, but applies nothing. `flotilla overview --node {{ $labels.node }}` says why. If it is
+            damaged, its leader replaces it: see that the cluster has a leader, and that the other members are up and write.
+            If its machine failed, or the node does not have it: bring a version that works to the node, then `flotilla
+            server restart CLUSTER@{{ $labels.node }} --retry-apply`.
       # All nodes with members of the cluster count it.
       - alert: FlotillaMembersDiffer
         expr: max(increase(flotilla_differences_total[1h])) > 0
@@ -70,7 +71,7 @@ groups:
           runbook: docs/runbook.md#flotillaserverlost
           summary: "{{ $value }} servers on {{ $labels.node }} are lost"
           description: >-
-            They can't know any more what they have promised. The leaders of their clusters replace them by themselves
+            They can't know any more what they have promised, and don't vote. The leaders of their clusters replace them
             within seconds; these have not been replaced for five minutes. `flotilla overview --node {{ $labels.node }}`
             says which they are; see that their clusters have leaders, and that the disk of the node has room. Before the
             node is started again, look at its files with `flotilla doctor`.
@@ -85,6 +86,18 @@ groups:
             {{ $value }} clusters miss a member there. If its disk is not mounted, mount it and start the node again. If the disk
             is gone, its members are replaced after ten minutes, or at once after `flotilla node rebuild {{ $labels.peer }}`.
             While several nodes are empty nothing is replaced: mount the right disks first. Stop no other node until this is over.
+      # Clusters that all have one member don't count: each node may have a store of its own.
+      - alert: FlotillaDuplicateName
+        expr: flotilla_duplicate_names > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/runbook.md#flotilladuplicatename
+          summary: "{{ $value }} clusters on {{ $labels.node }} share their name with another cluster"
+          description: >-
+            Clients may write to different clusters under one name, and new clients fail with ambiguous_name. Nothing is merged
+            or stopped. `flotilla cluster list` names the identities. Look at each cluster with --id, copy what you need, and
+            delete the other one: `flotilla cluster delete NAME --id ID`.
       - alert: FlotillaLeadersUnsteady
         expr: sum(increase(flotilla_elections_total[10m])) / (max(flotilla_clusters) > 0) > 3
         for: 5m
