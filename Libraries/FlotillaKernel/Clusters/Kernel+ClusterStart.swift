@@ -229,7 +229,8 @@ extension Kernel {
             server.loggedRefusals[peer.name] = nil
             return
         }
-        logRefusal(of: server, on: peer, reason: refusal.message)
+        // A busy node is asked again, so its member still counts as catching up.
+        if refusal.code != .busy { logRefusal(of: server, on: peer, reason: refusal.message) }
         for member in server.members where member.peer === peer { memberWasRefused(member.uid, of: server, refusal) }
         // The other node knows that the start was given up, so what is left of the cluster here is deleted too.
         if refusal.code == .deleted { startWasGivenUp(reply.cluster, by: peer) }

@@ -32,7 +32,10 @@ extension Kernel {
             }
             if existing.uid == member.uid { return existing }
             guard isObsolete(existing, for: request.joining) else {
-                throw FlotillaError(.clusterExists, "node \(identity.name) hosts another member of \(request.name)")
+                // A damaged server learns of its removal in a moment.
+                throw FlotillaError(
+                    existing.nextReplacementRequest == nil ? .clusterExists : .busy,
+                    "node \(identity.name) hosts another member of \(request.name)")
             }
         } else if request.joining == nil, deletions.isGone(request.cluster) {
             throw FlotillaError(.deleted, "cluster \(request.cluster) was deleted on node \(identity.name)")
