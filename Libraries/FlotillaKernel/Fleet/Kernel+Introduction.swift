@@ -72,7 +72,8 @@ extension Kernel {
     }
 
     /// The nodes of the settings that no node of the fleet has ever met.
-    var unmetPeers: [NodeName] {
-        configuredPeers.filter { name in !roster.nodes.contains { $0.name == name && !$0.id.isStandIn } }
-    }
+    var unmetPeers: [NodeName] { configuredPeers.filter { !wasMet($0) } }
+
+    /// Whether some node of the fleet has met a node of this name.
+    func wasMet(_ name: NodeName) -> Bool { roster.nodes.contains { $0.name == name && !$0.id.isStandIn } }
 }

@@ -70,10 +70,20 @@ extension Kernel {
     func forget(_ node: Roster.Node) {
         output.records.append(.peer(KnownPeer(forgotten: node.id, name: node.name)))
         lastForgetRecord = disk.submitted + UInt64(output.records.count)
-        guard let peer = peersByID.removeValue(forKey: node.id) else { return }
+        guard let peer = peersByID[node.id] else { return }
         // If it is connected, it learns so at once.
         send(Roster([node]), to: peer)
         if let link = peer.link { drop(link, of: peer, reason: "it was forgotten") }
+        remove(peer)
+    }
+
+    /// Drops the stand-ins of nodes that were met since, once no member here names them. No operator can forget those.
+    func dropNeedlessStandIns() {
+        for peer in peers where peer.id?.isStandIn == true && !peer.hasServers && wasMet(peer.name) { remove(peer) }
+    }
+
+    private func remove(_ peer: Peer) {
+        if let id = peer.id { peersByID[id] = nil }
         for case let server? in servers {
             server.members.removeAll { $0.peer === peer }
             server.unknownSenders = server.unknownSenders.filter { $0.value !== peer }

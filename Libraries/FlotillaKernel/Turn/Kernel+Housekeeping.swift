@@ -62,6 +62,7 @@ extension Kernel {
             saveApprovals()
             checkRoster()
             checkEmptyNodes()
+            dropNeedlessStandIns()
             checkNamesakes()
             checkDrain()
             deleteRemovedServersIfLeaving()
