@@ -37,7 +37,7 @@ extension Kernel {
             return respond(
                 .error(FlotillaError(.unknownServer, "\(server.creation.id) was stopped or deleted")), to: ticket)
         }
-        if let rival = rivals.first(where: { $0.state != .lost && $0.state != .ending }), server.core.term == .zero {
+        if let rival = rivals.first(where: { $0.state != .lost }), server.core.term == .zero {
             delete(server, isGivenUp: true)
             return respond(.error(nameIsHeld(by: rival)), to: ticket)
         }

@@ -87,7 +87,6 @@ extension Kernel {
     /// Whether a server must give way to a rival. One that has not voted and has no entries gives way itself, if its
     /// identity is the higher one (`giveWay`).
     private func beats(_ rival: ServerSummary, _ server: HostedServer) -> Bool {
-        guard rival.state != .ending else { return false }
         if rival.isEstablished { return true }
         return rival.term > .zero && (server.core.term == .zero || rival.cluster < server.creation.clusterID)
     }
@@ -101,9 +100,11 @@ extension Kernel {
     }
 
     /// Gives up a start of this node in favour of a cluster that has a majority already, if that has the lower identity.
+    /// A private store never gives way.
     func giveWay(to question: PeerMessage.NameQuestion, from peer: Peer) {
         guard let rival = question.cluster, let server = serversByName[question.name],
-            rival < server.creation.clusterID, !server.isEstablished, server.core.term == .zero
+            rival < server.creation.clusterID, !server.isEstablished, server.core.term == .zero,
+            server.nameCheck?.mode != .private
         else { return }
         giveUp(
             server,

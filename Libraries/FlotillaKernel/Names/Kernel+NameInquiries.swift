@@ -48,7 +48,7 @@ extension Kernel {
             guard case .search(_, let ticket) = item.purpose,
                 let holder = inquiry.holders[item.question.name]?.first(where: \.isAlive)
             else { return false }
-            respond(.fleet(.search(ClusterSearch(holder: holder))), to: ticket)
+            endSearch(ClusterSearch(holder: holder), ticket)
             return true
         }
         inquiries.open[number] = inquiry
@@ -108,6 +108,10 @@ extension Kernel {
         if let own = servers(named: name).first(where: \.isAlive) {
             return respond(.fleet(.search(ClusterSearch(holder: own))), to: ticket)
         }
+        guard inquiries.searches < NameInquiries.searchesMax else {
+            return respond(.error(FlotillaError(.busy, "too many searches wait for other nodes")), to: ticket)
+        }
+        inquiries.searches += 1
         askAllNodes(PeerMessage.NameQuestion(name: name), for: .search(size: size, ticket))
     }
 
@@ -126,6 +130,11 @@ extension Kernel {
             search.upCount = search.proposal.count(where: up.contains)
             search.obstacle = obstacle(toChosen: name, size: search.proposal.count, silent: silent) ?? ""
         }
+        endSearch(search, ticket)
+    }
+
+    private func endSearch(_ search: ClusterSearch, _ ticket: RequestTicket) {
+        inquiries.searches -= 1
         respond(.fleet(.search(search)), to: ticket)
     }
 

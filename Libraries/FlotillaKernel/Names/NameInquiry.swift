@@ -33,6 +33,11 @@ struct NameInquiry {
 
 /// The inquiries of a node.
 struct NameInquiries {
+    /// How many searches of clients may wait at a time.
+    static let searchesMax = 32_768
+
+    /// How many do.
+    var searches = 0
     /// Questions for all nodes. Those of one turn are sent together.
     var unsent: [NameInquiry.Item] = []
     /// The inquiries that wait for answers, by the correlation of their frames.

@@ -58,8 +58,9 @@ public struct ServerSummary: Equatable, Sendable {
 
     public var id: ServerID { ServerID(cluster: name, node: node) }
 
-    /// Whether it keeps other clusters from getting its name.
-    public var holdsName: Bool { state != .removed }
+    /// Whether it keeps other clusters from getting its name. The name of a deleted cluster is free at once, even while a
+    /// node with a slow disk still has a server of it.
+    public var holdsName: Bool { state != .removed && state != .ending }
 
     /// Whether its cluster can have clients, now or once the server is started again.
     public var isAlive: Bool { isEstablished && state.rawValue <= State.stopped.rawValue }
