@@ -23,6 +23,12 @@ import Testing
             (.archive(.readLog(server, from: .zero, timeoutMilliseconds: 1)), .server(server)),
             (.listClusters(after: name), .node), (.meetNode(node, address, timeoutMilliseconds: 1), .node),
             (.archive(.watch(after: 0, timeoutMilliseconds: 1)), .node),
+            (.fleet(.findCluster(name, size: 3)), .cluster(name)),
+            (.fleet(.inspectCluster(name, cluster)), .cluster(name)),
+            (.fleet(.controlServer(name, server, .delete, timeoutMilliseconds: 1)), .cluster(name)),
+            (.fleet(.listServers(after: name)), .node), (.fleet(.readRoster), .node), (.fleet(.drainNode(true)), .node),
+            (.fleet(.markNode(NodeID(high: 5, low: 6), .leaving, count: 0)), .node),
+            (.fleet(.approveFormatLevel(.moves)), .node),
         ]
     }
 

@@ -19,6 +19,8 @@ struct ErrorTests {
         #expect(FlotillaError.Code.alreadyMember.description == "already_member")
         #expect(FlotillaError.Code.replyGone.description == "reply_gone")
         #expect(FlotillaError.Code.notNew.description == "not_new")
+        #expect(FlotillaError.Code(rawValue: 34) == .ambiguousName)
+        #expect(FlotillaError.Code.ambiguousName.description == "ambiguous_name")
     }
 
     @Test("A code of a newer version keeps its number", arguments: [0, 1_000, .max] as [UInt16])

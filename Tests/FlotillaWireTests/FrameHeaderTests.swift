@@ -72,8 +72,8 @@ struct FrameHeaderTests {
     func types() {
         #expect(
             FrameType.allCases.map(\.rawValue)
-                == [1, 2, 3] + [16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31] + Array(32...50)
+                == [1, 2, 3] + [16, 17, 18, 19, 20, 21, 22, 23, 24, 25, 26, 27, 28, 29, 30, 31] + Array(32...55)
                 + Array(64...68)
-                + Array(80...98) + Array(100...128))
+                + Array(80...98) + Array(100...139))
     }
 }

@@ -69,7 +69,7 @@ struct MessageTests {
         let empty = ByteBuffer()
         let isConsensus = type.isConsensus
         let isPeer =
-            (16...31).contains(type.rawValue) || (43...50).contains(type.rawValue) && type != .installSnapshot
+            (16...31).contains(type.rawValue) || (43...55).contains(type.rawValue) && type != .installSnapshot
         if !isConsensus { #expect(try ConsensusMessage.decode(type, body: empty) == nil) }
         if !isPeer { #expect(try PeerMessage.decode(type, body: empty) == nil) }
         if type.rawValue < 80 { #expect(try ClientRequest.decode(type, body: empty) == nil) }

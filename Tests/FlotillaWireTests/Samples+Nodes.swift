@@ -180,7 +180,7 @@ extension Sample {
             .peer(.replacement(Replacement(address: from2To1.reversed, isGranted: true)))),
     ]
 
-    private static let from2To1 = ConsensusAddress(cluster: cluster, sender: uid(2), target: uid(1))
+    static let from2To1 = ConsensusAddress(cluster: cluster, sender: uid(2), target: uid(1))
     private static let snapshot = SnapshotName(index: 400, term: 4)
 
     private static func from1To2(

@@ -25,6 +25,23 @@ struct Sample: Sendable, CustomTestStringConvertible {
     /// The same message as nodes of earlier releases send it, without the fields that later releases have added.
     var older: [Sample] {
         switch message {
+        case .response(.memberList(var list)) where list.configuration.formatLevel > .original:
+            list.configuration = ClusterConfiguration(members: list.configuration.members)
+            let last = Sample(name, comment, .response(.memberList(list)))
+            return [last] + last.older
+        case .peer(.startServer(var request)) where request.initial.formatLevel > .original:
+            request.initial.formatLevel = .original
+            let last = Sample(name, comment, .peer(.startServer(request)))
+            return [last] + last.older
+        case .request(.startCluster(var request)) where request.mode != nil:
+            request.mode = nil
+            return [Sample(name, comment, .request(.startCluster(request)))]
+        case .response(.clusterStarted(var started)) where !started.silent.isEmpty:
+            started.silent = []
+            return [Sample(name, comment, .response(.clusterStarted(started)))]
+        case .response(.located(var located)) where !located.namesakes.isEmpty:
+            located.namesakes = []
+            return [Sample(name, comment, .response(.located(located)))]
         case .response(.memberList(var list)) where !list.isUp.isEmpty:
             list.isUp = []
             return [Sample(name, comment, .response(.memberList(list)))]
@@ -68,7 +85,7 @@ struct Sample: Sendable, CustomTestStringConvertible {
         }
     }
 
-    static let all = session + handshake + nodes + consensus + work + requests + responses + archive
+    static let all = session + handshake + nodes + consensus + work + requests + responses + archive + fleet
 
     // MARK: Nodes and clusters
 

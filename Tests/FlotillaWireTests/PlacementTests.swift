@@ -1,0 +1,42 @@
+import FlotillaWire
+import Testing
+
+struct PlacementTests {
+    private let nodes = (1...6).map { Sample.name("n\($0)") }
+    private let names = (0..<600).map { Sample.clusterName("cluster-\($0)") }
+    private var zones: [NodeName: String] {
+        Dictionary(uniqueKeysWithValues: zip(nodes, ["a", "a", "b", "b", "c", "c"]))
+    }
+
+    @Test func `all who place a cluster choose the same nodes, and clusters are spread evenly`() {
+        var (one, other) = (Placement(on: nodes, zones: [:]), Placement(on: nodes.reversed(), zones: [:]))
+        let placed = names.map { one.place($0, size: 3) }
+        #expect(placed == names.map { other.place($0, size: 3) })
+        for node in nodes { #expect((250...350).contains(placed.count { $0.contains(node) }), "\(node)") }
+    }
+
+    @Test func `a cluster gets a member in each zone`() {
+        var placement = Placement(on: nodes, zones: zones)
+        for name in names.prefix(50) { #expect(Set(placement.place(name, size: 3).map { zones[$0] }).count == 3) }
+    }
+
+    @Test func `nodes that are down come last, even if their zone is free`() {
+        var placement = Placement(on: nodes, down: Set(nodes[4...]), zones: zones)
+        let placed = placement.place(names[0], size: 9)
+        #expect(placed.count == 6 && Set(placed[4...]) == Set(nodes[4...]))
+    }
+
+    @Test func `a moved member stays in its zone`() {
+        var placement = Placement(on: nodes, zones: zones)
+        for name in names.prefix(20) {
+            #expect(placement.place(name, besides: [nodes[0], nodes[2], nodes[4]], insteadOf: nodes[2]) == nodes[3])
+        }
+        #expect(placement.place(names[0], besides: nodes) == nil)
+    }
+
+    @Test func `with counts, the emptiest nodes are filled first`() {
+        var placement = Placement(on: nodes, zones: [:], counts: [nodes[0]: 10])
+        for name in names.prefix(50) { _ = placement.place(name, size: 1) }
+        #expect(nodes.map { placement.counts?[$0] } == [10, 10, 10, 10, 10, 10])
+    }
+}
