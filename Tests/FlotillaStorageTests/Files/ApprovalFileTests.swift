@@ -33,17 +33,18 @@ import Testing
     }
 
     @Test func `a damaged file counts as missing, and no data is lost`() async throws {
+        let file = SettingsFile(.approvals, in: DoctorDisk.path, files: disk.files)
         for place in Self.bytes.indices {
             disk.disk.change(Self.path) { bytes in
                 bytes = Self.bytes
                 bytes[place] ^= 0x10
             }
-            let (approvals, damage) = try await ApprovalFile(in: DoctorDisk.path, files: disk.files).read()
+            let (approvals, damage) = try await file.read()
             #expect(approvals == nil && damage?.file == Self.path)
         }
         for length in Self.bytes.indices {
             disk.disk.change(Self.path) { $0 = Array(Self.bytes.prefix(length)) }
-            #expect(try await ApprovalFile(in: DoctorDisk.path, files: disk.files).read().approvals == nil)
+            #expect(try await file.read().contents == nil)
         }
         let node = try await DoctorDisk.recover(disk)
         #expect(node.approvals == nil && node.servers.count == 2 && node.report.harmless.map(\.file) == [Self.path])

@@ -1,0 +1,50 @@
+import FlotillaWire
+import Testing
+
+@testable import FlotillaStorage
+
+/// The file with the roster of the fleet.
+@Suite struct RosterFileTests {
+    private static let path = "\(DoctorDisk.path)/fleet"
+    private let disk: MemoryDisk
+    private let roster: Roster
+
+    init() async throws {
+        var row = Roster.Node(id: Sample.nodeID, name: Sample.name("n1"), address: NodeAddress(host: "h", port: 1))
+        (row.zone, row.mark, row.markCount) = ("east", .leaving, 3)
+        roster = Roster([row])
+        disk = MemoryDisk(copying: try await DoctorDisk.make().disk)
+        let worker = StorageWorker(dataDirectory: DoctorDisk.path, files: disk.files)
+        _ = try await worker.run(StorageJob(number: 1, server: .none, work: .noteRoster(roster))).result.get()
+    }
+
+    @Test func `the roster survives a power failure and is recovered`() async throws {
+        disk.disk.losePower()
+        #expect(disk.disk.contents(Self.path).starts(with: Array("FLOTROST".utf8) + [1, 0, 0, 0]))
+        let node = try await DoctorDisk.recover(MemoryDisk(copying: disk.disk))
+        #expect(node.roster == roster && node.report.harmless == [])
+    }
+
+    @Test func `a damaged file counts as missing, and no data is lost`() async throws {
+        let (file, whole) = (
+            SettingsFile(.roster, in: DoctorDisk.path, files: disk.files), disk.disk.contents(Self.path)
+        )
+        for place in whole.indices {
+            disk.disk.change(Self.path) { bytes in
+                bytes = whole
+                bytes[place] ^= 0x10
+            }
+            let (read, damage) = try await file.read()
+            #expect(read == nil && damage?.file == Self.path)
+        }
+        let node = try await DoctorDisk.recover(disk)
+        #expect(node.roster == nil && node.servers.count == 2 && node.report.harmless.map(\.file) == [Self.path])
+    }
+
+    @Test func `the doctor reports only a damaged file, as a note`() async throws {
+        let directory = DoctorDisk(disk: disk.disk, released: [])
+        #expect(try await directory.examine().findings == [])
+        let said = try await directory.changed(Self.path) { $0[20] ^= 1 }.examine()
+        #expect(said.problems == [] && said.notes.map(\.file) == [Self.path])
+    }
+}
