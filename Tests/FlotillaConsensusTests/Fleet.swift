@@ -173,6 +173,15 @@ final class Fleet {
         return nil
     }
 
+    /// Lets a server that waits at the gate ask for votes.
+    func passGate(at number: Int, electorate: [ServerUID]?) {
+        var actions = Actions()
+        servers[number]?.passGate(electorate: electorate, now: now, actions: &actions)
+        carryOut(actions, at: number, entries: [])
+        if !heldDisks.contains(number) { sync(number) }
+        flush(number)
+    }
+
     private func append(
         _ count: Int, at number: Int, configuration: ClusterConfiguration? = nil, isEnd: Bool = false
     ) {
