@@ -9,8 +9,11 @@ extension Checker {
     /// An operator sends a request to a node.
     func asked(_ request: ClientRequest, of host: Int) {
         if case .startCluster(let start) = request { firstElections.note(start) }
-        if case .changeMembers(_, .remove(let member), _, _) = request { sizes.permitRemoval(of: member) }
-        finalAnswers.note(request, to: world.computers[host].serving?.kernel)
+        let kernel = world.computers[host].serving?.kernel
+        if case .changeMembers(let uid, let change, _, _) = request {
+            for server in kernel?.hostedServers ?? [] where server.uid == uid { sizes.note(change, of: server) }
+        }
+        finalAnswers.note(request, to: kernel)
     }
 
     /// An operator gets an answer.

@@ -9,9 +9,17 @@ struct ClusterSizes {
     private var leaders: [ServerUID: (term: Term, configuration: ClusterConfiguration)] = [:]
     /// The members whose removal an operator has asked for.
     private var removals: Set<ServerID> = []
+    /// The members that an operator has wanted as voters.
+    private var additions: Set<ServerID> = []
 
-    /// An operator asks for the removal of a member.
-    mutating func permitRemoval(of member: ServerID) { removals.insert(member) }
+    /// An operator asks a server for a change of its members.
+    mutating func note(_ change: MemberChange, of server: HostedServer) {
+        switch change {
+        case .remove(let member): removals.insert(member)
+        case .add(let node, .voter): additions.insert(ServerID(cluster: server.creation.clusterName, node: node))
+        case .add, .move: break
+        }
+    }
 
     /// Takes the configuration of a server as it is. An operator may have changed it.
     mutating func accept(_ server: HostedServer) {
@@ -22,11 +30,14 @@ struct ClusterSizes {
     mutating func check(_ server: HostedServer) throws(Violation) {
         defer { accept(server) }
         let after = server.core.configuration
-        guard let (term, before) = leaders[server.uid], term == server.core.term, after.size < before.size else {
+        guard server.core.role == .leader, let (term, before) = leaders[server.uid], term == server.core.term,
+            after.size < before.size
+        else { return }
+        let gone = before.members.filter { after.member($0.uid) == nil }
+        // A leader undoes the addition of a voter that its node refuses.
+        guard !gone.contains(where: { removals.contains($0.id) || !$0.isVoter && additions.contains($0.id) }) else {
             return
         }
-        let gone = before.members.filter { after.member($0.uid) == nil }
-        guard !gone.contains(where: { removals.contains($0.id) }) else { return }
         throw Violation(
             .clusterSize,
             "\(server.creation.id) lowers the size from \(before.size) to \(after.size) by itself, and removes "

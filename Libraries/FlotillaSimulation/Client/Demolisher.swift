@@ -24,6 +24,8 @@ final class Demolisher: ClientConnectionOwner {
     private var reusesNames = false
     private var doomed: [Doomed] = []
     private var connections: [ClientConnection] = []
+    /// The servers that it has asked for an election.
+    private var triggered: Set<ServerUID> = []
 
     init(world: World) {
         self.world = world
@@ -123,11 +125,22 @@ final class Demolisher: ClientConnectionOwner {
     /// - Returns: whether nothing is.
     func finish() -> Bool {
         demolish()
+        triggerFirstElections()
         return names.allSatisfy { name in
             world.servers(ofClusterNamed: name).allSatisfy { host, server in
                 world.computers[host].isDamaged
                     || !world.hasGoodMajority(server.core.configuration, withoutAll: hostsThatGaveUp(on: server))
             }
+        }
+    }
+
+    /// A start whose request is over waits while too many nodes are silent. Disks that are gone stay silent, so the operator
+    /// has to ask for the election.
+    private func triggerFirstElections() {
+        guard world.computers.contains(where: { $0.wasWiped || $0.isRefusing }) else { return }
+        for (host, server) in names.flatMap(world.servers(ofClusterNamed:)) where server.core.isAtGate {
+            guard triggered.insert(server.uid).inserted else { continue }
+            _ = world.computers[host].serving?.act { $0.triggerElection(of: server) }
         }
     }
 

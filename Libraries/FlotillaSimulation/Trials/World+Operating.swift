@@ -32,6 +32,17 @@ extension World {
         return reached("start: \(stateOfClusters)", doServe)
     }
 
+    /// Approves the format level that some nodes have, if others can't take it on by themselves. That is so where nobody knows any more
+    /// which level a disk has offered that is gone.
+    func finishBlockedUpgrade(at host: Int, _ petitioner: Petitioner) {
+        let rows = computers[host].serving?.kernel?.roster.nodes ?? []
+        guard let level = rows.map(\.level).max(),
+            rows.contains(where: { $0.mark.mayHaveServers && $0.offeredLevel < level })
+        else { return }
+        report.count("format levels that need an approval")
+        _ = answer(to: .fleet(.approveFormatLevel(level)), of: host, by: petitioner)
+    }
+
     // MARK: Clusters
 
     /// Ends a cluster, whoever leads it by now.

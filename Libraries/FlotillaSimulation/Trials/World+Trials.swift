@@ -23,6 +23,7 @@ extension World {
         guard reached("connect all nodes", advance(for: Self.healLimit) { self.areConnected(nodes) }) else {
             return false
         }
+        finishBlockedUpgrade(at: nodes[0], petitioner)
         return switch trial.kind {
         case .refusedVoter: tryRefusedVoter(nodes, petitioner, &random)
         case .abandonedStart: tryAbandonedStart(nodes, petitioner, &random)
