@@ -132,7 +132,7 @@ final class FaultInjector {
             return applyHardship(planned)
         case .slowDisk, .stalledDisk, .fullDisk, .failedSync, .failedWrite, .failedRead, .rot, .wipe:
             return applyToDisk(planned)
-        case .transfer, .election, .addMember, .removeMember: return operate(planned.fault)
+        case .transfer, .election, .addMember, .removeMember, .moveMember: return operate(planned.fault)
         case .stopServer(let cluster, let target, let time):
             guard let host = computer(target)?.number, let done = world.stopServer(of: cluster, on: host) else {
                 return nil
@@ -281,6 +281,7 @@ final class FaultInjector {
         case .election(let cluster, let host): return world.triggerElection(of: cluster, on: host)
         case .addMember(let cluster, let host, let role): return world.addMember(to: cluster, on: host, role)
         case .removeMember(let cluster, let host): return world.removeMember(from: cluster, on: host)
+        case .moveMember(let cluster, let member, let node): return world.moveMember(of: cluster, member, to: node)
         default: return nil
         }
     }

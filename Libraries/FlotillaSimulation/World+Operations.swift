@@ -27,7 +27,8 @@ extension World {
     }
 
     /// Whether a majority of the voters is on good disks, also when members on bad ones are made voters before any
-    /// other is: a node may live for a while with a disk that it can't be started on again.
+    /// other is: a node may live for a while with a disk that it can't be started on again. The same must hold once an open move
+    /// has ended.
     func hasGoodMajority(
         _ configuration: ClusterConfiguration, without lost: Int? = nil, plusDeadVoters: Int = 0
     ) -> Bool {
@@ -38,6 +39,14 @@ extension World {
     func hasGoodMajority(
         _ configuration: ClusterConfiguration, withoutAll lost: [Int], plusDeadVoters: Int = 0
     ) -> Bool {
+        if let move = configuration.move {
+            var moved = ClusterConfiguration(members: configuration.members.filter { $0.uid != move.old })
+            for place in moved.members.indices
+            where moved.members[place].uid == move.new && moved.members[place].role != .nonVoter {
+                moved.members[place].role = .voter
+            }
+            guard hasGoodMajority(moved, withoutAll: lost, plusDeadVoters: plusDeadVoters) else { return false }
+        }
         let voters = configuration.voters
         let promotable = configuration.members.filter { $0.role != .nonVoter && !$0.isVoter }
         let good = voters.count { isOnGoodDisk($0, without: lost) }
@@ -120,6 +129,28 @@ extension World {
             switch result {
             case .success(let added): "by n\(leader.host + 1) at \(added.index)"
             case .failure(let error): "refused by n\(leader.host + 1): \(error.code)"
+            }
+        }
+    }
+
+    /// - Parameters:
+    ///   - position: counted round among the members.
+    ///   - node: counted round among the nodes that have no member and no damaged disk.
+    func moveMember(of cluster: Int, _ position: Int, to node: Int) -> String? {
+        guard let (host, leader) = leader(of: cluster), let process = computers[host].serving else { return nil }
+        var after = leader.core.configuration
+        let free = computers.filter { computer in
+            !computer.isDamaged && !after.members.contains { $0.id.node == computer.name }
+        }
+        let old = after.members.remove(at: position % after.members.count)
+        // The new member may be on a disk that is gone by now, without the leader knowing it.
+        guard !free.isEmpty, hasGoodMajority(after, plusDeadVoters: 1) else { return nil }
+        let target = free[node % free.count].name
+        return process.act { kernel in
+            do throws(FlotillaError) {
+                return "by n\(host + 1) at \(try kernel.moveMember(old.uid, to: target, by: leader).index)"
+            } catch {
+                return "refused by n\(host + 1): \(error.code)"
             }
         }
     }

@@ -27,7 +27,7 @@ extension Kernel {
     private static let reportLifetime = Duration.seconds(1)
 
     /// Begins a move: adds a member on a node, which is to take the place of another. The member's own node cancels its move.
-    func moveMember(
+    package func moveMember(
         _ uid: ServerUID, to node: NodeName, by leader: HostedServer
     ) throws(FlotillaError) -> (server: ServerUID, index: LogIndex) {
         try checkPermission(leader)

@@ -90,6 +90,8 @@ package enum Fault: Equatable, Sendable {
     case addMember(cluster: Int, on: Int, MemberRole)
     /// The operator removes the member on a node.
     case removeMember(cluster: Int, on: Int)
+    /// The operator moves a member to a node that has none. Both are counted round, among the members and among those nodes.
+    case moveMember(cluster: Int, member: Int, to: Int)
 
     /// The operator stops a single server, and starts it again.
     case stopServer(cluster: Int, on: Target, for: UInt64)
@@ -140,6 +142,7 @@ package enum Fault: Equatable, Sendable {
         case .election: "triggered election"
         case .addMember: "member added"
         case .removeMember: "member removed"
+        case .moveMember: "move of a member"
         case .stopServer: "stopped server"
         case .lateLink: "late link"
         case .lateFiles: "late operations on servers' files"

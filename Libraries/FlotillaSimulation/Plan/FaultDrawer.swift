@@ -59,6 +59,7 @@ struct FaultDrawer {
             { .election(cluster: $0.cluster(), at: $0.node()) },
             { .addMember(cluster: $0.cluster(), on: $0.node(), $0.role()) },
             { .removeMember(cluster: $0.cluster(), on: $0.node()) },
+            { .moveMember(cluster: $0.cluster(), member: $0.node(), to: $0.node()) },
             { .stopServer(cluster: $0.cluster(), on: $0.target(), for: $0.short()) },
             { .cutOff($0.target(), for: $0.short()) },
             { .ambush($0.target(), .term, losesPower: $0.coin(), downFor: $0.short()) },

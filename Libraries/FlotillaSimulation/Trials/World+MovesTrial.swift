@@ -13,6 +13,8 @@ extension World {
         case lostMember
         /// The node of the new member is decommissioned.
         case leavingTarget
+        /// An operator cancels the move.
+        case cancellation
     }
 
     /// Two operators move members at the same time, while something goes wrong. Each move must come to an end, and leave as many voters as
@@ -29,7 +31,8 @@ extension World {
             let members = leader.core.configuration.members
             let free = nodes.filter { node in !members.contains { $0.id.node == computers[node].name } }
             let trouble = random.pick(
-                [.crashes, .leavingTarget] + (size == 3 ? [MoveTrouble.lostMember, .lostMember] : []))
+                [.crashes, .crashes, .leavingTarget, .cancellation]
+                    + (size == 3 ? [MoveTrouble.lostMember, .lostMember] : []))
             let target = random.pick(free)
             let others = nodes.filter { $0 != target }
             if trouble == .lostMember { cut(target, from: others) }
@@ -44,6 +47,7 @@ extension World {
                 guard lose(random.pick(members), of: cluster, petitioner) else { return false }
                 wait(random.time(0...3_000_000_000))
                 join(target, with: others)
+            case .cancellation: cancelMove(of: cluster, petitioner, &random)
             case .leavingTarget:
                 wait(random.time(0...100_000_000))
                 guard mark(target, .leaving, at: host, petitioner) else { return false }
@@ -87,6 +91,18 @@ extension World {
             turnOn(host, &random)
         }
         return serve(nodes)
+    }
+
+    /// Cancels a move at any of its steps, by moving the old member to where it is.
+    private func cancelMove(of cluster: ClusterID, _ petitioner: Petitioner, _ random: inout Randomness) {
+        wait(random.time(0...500_000_000))
+        guard let (host, leader) = leader(of: cluster), let move = leader.core.configuration.move,
+            let old = leader.core.configuration.member(move.old)
+        else { return }
+        let change = MemberChange.move(old.uid, to: old.id.node)
+        let asked = petitioner.ask(
+            .changeMembers(leader.uid, change, waits: true, timeoutMilliseconds: 3_000), of: host)
+        _ = advance(for: 4_000_000_000) { petitioner.response(asked) != nil }
     }
 
     /// Deletes a member once the move is open.
