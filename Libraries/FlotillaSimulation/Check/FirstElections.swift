@@ -75,8 +75,12 @@ struct FirstElections {
 }
 
 extension Kernel {
-    /// Whether a server of a cluster is here that was not removed: running, stopped or lost.
+    /// Whether a server of a cluster is here that is running, stopped or lost. One that was removed, or has committed its cluster's
+    /// end, holds no name.
     fileprivate func holdsName(for cluster: ClusterID) -> Bool {
-        hasAnything(of: cluster) && !hostedServers.contains { $0.creation.clusterID == cluster && $0.core.isRemoved }
+        guard let server = hostedServers.first(where: { $0.creation.clusterID == cluster }) else {
+            return hasAnything(of: cluster)
+        }
+        return !server.core.isRemoved && server.core.committedEnd == nil
     }
 }
