@@ -113,9 +113,15 @@ extension Kernel {
 
     /// The error for a new cluster whose name a server on some node holds.
     func nameIsHeld(by holder: ServerSummary) -> FlotillaError {
+        let command = "(flotilla server delete \(holder.id))"
         let advice =
-            holder.state == .lost
-            ? "; it is lost: restore the cluster, or delete it (flotilla server delete \(holder.id))" : ""
+            if holder.state == .lost {
+                "; it is lost: restore the cluster, or delete it \(command)"
+            } else if holder.isEstablished, holder.leader == nil {
+                "; if it was deleted while that node was away, delete what is left of it \(command)"
+            } else {
+                ""
+            }
         return FlotillaError(.clusterExists, "node \(holder.node) already has a cluster named \(holder.name)\(advice)")
     }
 }
