@@ -77,4 +77,19 @@ import Testing
         #expect(target.core.role == .leader)
         #expect(fleet.run { server.failure != nil })
     }
+
+    @Test func `a deposed leader does not call a member unknown`() throws {
+        let fleet = try KernelFleet(4)
+        try fleet.start("c", on: [1, 2, 3])
+        fleet.run(milliseconds: 1_000)
+        let old = try #require(fleet.server("c", on: 1))
+        fleet.delay = { from, to in from === fleet[1] || to === fleet[1] ? nil : .zero }
+        try #require(fleet.run { (2...3).contains { fleet.server("c", on: $0)?.core.readyToServe == true } })
+        let next = fleet.server("c", on: 2)?.core.role == .leader ? 2 : 3
+        _ = try fleet[next].kernel.addMember(to: ClusterName("c"), on: fleet[4].name, role: .voter).get()
+        try #require(fleet.run { fleet.server("c", on: next)?.core.committedConfiguration.voters.count == 4 })
+        try #require(old.core.role == .leader)
+        let answer = fleet.ask(.transferLeadership(old.uid, to: fleet[4].name, timeoutMilliseconds: 1_000), at: 1)
+        #expect([.notLeader, .noLeader].contains(answer?.failure?.code), "\(String(describing: answer))")
+    }
 }

@@ -78,4 +78,26 @@ import Testing
         let left = (1...3).filter { fleet.server("c", on: $0) != nil }
         #expect(left == [], "its client was told that it was not formed")
     }
+
+    /// One member gives another its pre-vote, and hears that the start was given up before it is asked for its vote.
+    @Test func `a member that has campaigned goes once a majority has given the start up`() throws {
+        let fleet = try KernelFleet(3)
+        fleet.run(milliseconds: 500)
+        for number in 2...3 { fleet[number].hasPromptDisk = false }
+        let start = try fleet.beginStart(id: 1, on: [1, 2, 3], .named)
+        for number in 2...3 {
+            fleet.cut(fleet[1], fleet[number])
+            fleet[number].hasPromptDisk = true
+            fleet.sync(fleet[number])
+        }
+        fleet.delay = { _, _ in nil }
+        try #require(fleet.answer(to: start)?.failure?.code == .clusterNotFormed)
+        fleet.delay = { _, _ in .milliseconds(50) }
+        try #require(fleet.run { (2...3).contains { fleet.server("c", on: $0)?.core.role == .candidate } })
+        fleet.cut(fleet[2], fleet[3])
+        for number in 2...3 { fleet.heal(fleet[1], fleet[number]) }
+        try #require(fleet.run { fleet.hosts.count == 1 })
+        fleet.heal()
+        #expect(fleet.run { fleet.hosts == [] })
+    }
 }

@@ -13,14 +13,15 @@ import Testing
         configuration.startGrace = .seconds(30)
         let fleet = try KernelFleet(3, configuration: configuration)
         fleet.run(milliseconds: 50)
-        // The third node never answers, so the coordinator waits for it as long as it may.
-        for other in [1, 2] { fleet.cut(fleet[other], fleet[3]) }
+        // The third node is up and never answers, so the coordinator waits for it as long as it may.
+        fleet[3].hasPromptDisk = false
         let client = fleet.client(of: fleet[1])
         guard case .error(let error)? = try client.start("c", machine: "counter", on: ["n1", "n2", "n3"]) else {
             Issue.record("the start was told")
             return (fleet, client)
         }
         #expect(error.code == .timeout)
+        fleet.kill(fleet[3])
         return (fleet, client)
     }
 

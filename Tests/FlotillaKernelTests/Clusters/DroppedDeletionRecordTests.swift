@@ -59,12 +59,12 @@ import Testing
         }
         #expect(fleet.server("c", on: 1) == nil && fleet.server("c", on: 2) == nil)
 
-        let new = try fleet.start("c", on: [1, 2, 3])
-        #expect(new.notStarted.map(\.node) == [fleet[3].name])
+        let held = try fleet.tryStart(id: 1, on: [1, 2, 3], .named)?.failure
+        #expect(held?.code == .clusterExists && held?.message.hasSuffix("(flotilla server delete c@n3)") == true)
         let taken = fleet[3].kernel.nameIsTaken(by: try #require(fleet.server("c", on: 3)))
         #expect(taken.code == .clusterExists && taken.message.hasSuffix("(flotilla server delete)"))
         #expect(fleet.server("c", on: 3)?.creation.clusterID == old.cluster)
         try fleet[3].kernel.deleteServer(of: ClusterName("c"))
-        #expect(await files.run { fleet.server("c", on: 3)?.creation.clusterID == new.cluster })
+        #expect(try fleet.start("c", on: [1, 2, 3]).notStarted.isEmpty)
     }
 }

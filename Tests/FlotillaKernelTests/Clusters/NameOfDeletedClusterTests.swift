@@ -70,4 +70,21 @@ import Testing
             return
         }
     }
+
+    @Test(arguments: [true, false])
+    func `the name is free at once on the node of a removed or a stopped member`(isRemoved: Bool) throws {
+        let fleet = try KernelFleet(3)
+        try fleet.start("c", on: [1, 2, 3])
+        if isRemoved {
+            #expect(try fleet.changeMembers(.remove(ServerID("c@n3")))?.changed != nil)
+        } else {
+            #expect(fleet.ask(.controlServer(try ClusterName("c"), .stop, timeoutMilliseconds: 1_000), at: 3) == .done)
+        }
+        fleet.run(milliseconds: 1_100)
+        fleet.delay = { _, _ in .milliseconds(10) }
+        let (uid, began) = (try fleet.servingLeader().server.uid, fleet.now)
+        #expect(fleet.ask(.deleteCluster(uid, timeoutMilliseconds: 5_000), at: 1) == .done)
+        #expect(try fleet[3].kernel.servers(named: ClusterName("c")) == [] && fleet.now - began < .seconds(1))
+        #expect(try fleet.tryStart(id: 1, on: [3, 2, 1], .named)?.started?.notStarted == [])
+    }
 }

@@ -62,8 +62,7 @@ import Testing
         for number in [4, 5] { try empty(number) }
         fleet.run(milliseconds: 60_000)
         #expect(fleet.server("c", on: 4) == nil && fleet.server("c", on: 5) == nil)
-        #expect(say(that: 4, isGoneTo: 4) != .done, "it misses no member itself")
-        for node in 1...3 { #expect(say(that: 4, isGoneTo: node) == .done) }
+        #expect(say(that: 4, isGoneTo: 4) == .done, "any one node tells the others")
         #expect(fleet.run { (try? hasVote(4)) == true })
         // Now only node 5 is empty.
         #expect(fleet.run(atMost: 60_000) { (try? hasVote(5)) == true })

@@ -65,4 +65,15 @@ import Testing
         }
         #expect(server.core.committedConfiguration.members.allSatisfy { $0.id.node != fleet[4].name })
     }
+
+    /// Clients repeat a request after `unknownServer`, and each time the member would be added and removed again.
+    @Test func `the reason of the member's node is passed on as a refusal`() throws {
+        let fleet = try KernelFleet(2)
+        try fleet.start("c", on: [1, 2])
+        #expect(try fleet.changeMembers(.remove(ServerID("c@n2")))?.changed != nil)
+        #expect(try fleet[2].kernel.stopServer(of: ClusterName("c")) == nil)
+        fleet.run(milliseconds: 500)
+        let error = try fleet.changeMembers(.add(on: fleet[2].name, .voter))?.failure
+        #expect(error?.code == .refused && error?.message.contains("was stopped") == true)
+    }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaStorage
 import FlotillaWire
 import Testing
 
@@ -28,5 +29,24 @@ import Testing
         fleet.run(milliseconds: 60_000)
         #expect(fleet.server("c", on: 1)?.core.isRemoved == true)
         #expect(client.rejection(command)?.code == .outcomeUnknown)
+    }
+
+    /// n2 gets its vote, leads, and appends its own removal. Its node crashes when only its own disk has that entry, and
+    /// before it has noted that its promotion is committed.
+    @Test func `two whole members elect a leader after a crash during a removal`() throws {
+        let fleet = try KernelFleet(2)
+        try fleet.start("c", on: [1])
+        fleet.run(milliseconds: 1_100)
+        #expect(try fleet.changeMembers(.add(on: fleet[2].name, .voter))?.changed != nil)
+        let (first, second) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 2)))
+        fleet.send(.transferLeadership(first.uid, to: fleet[2].name, timeoutMilliseconds: 1_000), to: 1)
+        try #require(fleet.run { second.core.readyToServe })
+        fleet.delay = { _, _ in .milliseconds(10) }
+        fleet.send(
+            .changeMembers(second.uid, .remove(second.creation.id), waits: true, timeoutMilliseconds: 5_000), to: 2)
+        try #require(fleet.run { second.core.isRetiring })
+        try fleet.restart(2)
+        #expect(fleet.server("c", on: 2)?.core.committedConfiguration.isVoter(second.uid) == false)
+        #expect(fleet.run { fleet.isWhole(on: [1]) })
     }
 }

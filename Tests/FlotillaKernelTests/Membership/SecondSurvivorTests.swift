@@ -94,7 +94,6 @@ import Testing
         #expect(fleet.run { fleet.server("c", on: 2) == nil })
         let first = try #require(fleet.server("c", on: 1))
         try #require(first.core.commitIndex < end, "not as planned")
-        // It has itself elected once more when it hears of that end.
         #expect(fleet.waitForLeader())
         _ = try fleet[1].kernel.addMember(to: name, on: fleet[2].name, role: .nonVoter).get()
         fleet.run(milliseconds: 35_000)
@@ -133,13 +132,14 @@ import Testing
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 8)
     }
 
-    /// Each end is in a later term than all that the second survivor's cluster has had. So each takes another election.
+    /// Each end is in a later term than all that the second survivor's cluster has had, but not in its log.
     @Test func `the ends of two other histories delete no members of the second survivor`() throws {
         try fleet.restart(fleet[3])
         #expect(fleet.run { fleet.server("c", on: 3) == nil })
         try add(on: 3)
         let first = try #require(fleet.server("c", on: 1))
         let peer = try #require(fleet[1].kernel.peersByID[fleet[3].id])
+        let term = first.core.term
         for _ in 1...2 {
             let end = PeerMessage.DeletedCluster(
                 cluster: first.creation.clusterID, index: LogIndex(first.core.lastIndex.rawValue + 100),
@@ -147,11 +147,12 @@ import Testing
             fleet[1].kernel.receiveClusterEnds([end], from: peer)
             fleet.run(milliseconds: 25_000)
             try #require(!first.isDeleted, "a member of the second survivor was deleted")
-            #expect(first.core.term > end.term && fleet.waitForLeader())
+            #expect(first.core.term == term && fleet.waitForLeader())
         }
+        #expect(fleet[1].events.count { $0 == .endRefused(first.creation.id, toldBy: fleet[3].name) } == 1)
     }
 
-    /// Without that member the second survivor can elect no leader, which would prove that its cluster lives.
+    /// Without that member the second survivor can elect no leader.
     @Test func `the end of the first survivor's cluster deletes nothing while a member of the second one is down`()
         throws
     {
@@ -176,7 +177,7 @@ import Testing
         fleet.run(milliseconds: 5_000)
         #expect(fleet[3].kernel.startServer(of: name) == nil, "a member of the second survivor was deleted")
         try fleet.restart(fleet[1])
-        // It is told of that end too, and has a leader elected once more.
+        // It is told of that end too.
         fleet.run(milliseconds: 3_000)
         #expect(fleet.waitForLeader())
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 8)

@@ -26,7 +26,9 @@ import Testing
     @Test func `a member that starts late does not bring the forgotten node back`() throws {
         // Node 4 can't start its member: it has another cluster of the same name.
         try fleet.start("c", on: [4])
+        for number in 1...3 { fleet.cut(fleet[number], fleet[4]) }
         let cluster = try fleet.start("c", on: [1, 2, 3, 4]).cluster
+        fleet.heal()
         fleet.run(milliseconds: 500)
         let leader = try #require((1...3).first { fleet.server("c", on: $0)?.core.role == .leader })
         let gone = leader % 3 + 1

@@ -59,7 +59,7 @@ import Testing
         try fleet.restart(fleet[1])
         try fleet.restart(fleet[4])
         fleet.run(milliseconds: 5_000)
-        #expect(!knows(1, id) && knows(2, id))
+        #expect((1...3).allSatisfy { !knows($0, id) } && fleet[4].kernel.isForgotten)
         #expect(
             fleet[1].events.contains { event in
                 if case .peerRefused(let reason) = event { reason.contains("flotilla node forget") } else { false }

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaWire
+import Foundation
 import Testing
 
 @testable import FlotillaKernel
@@ -32,5 +33,27 @@ import Testing
         try fleet.restart(fleet[down])
         #expect(fleet.run(atMost: 30_000) { fleet.server("c", on: hurt).map { $0.uid != server.uid } ?? false })
         #expect(try fleet.add(1, at: try #require(fleet.leader(of: "c"))) == 8)
+    }
+
+    @Test func `a server whose snapshot has a damaged end block keeps its vote too`() async throws {
+        let fleet = try KernelFleet(3)
+        let files = try await FleetFiles(fleet)
+        try fleet.start("c", machine: "kv", on: [1, 2, 3])
+        #expect(await files.put("a", "1"))
+        await files.run(milliseconds: 200)
+        await files.snapshot(on: 2)
+        let uid = try #require(fleet.server("c", on: 2)).uid
+        let names = files.names(of: uid, on: 2).filter { $0.hasPrefix("snapshot") }
+        let name = try #require(names.first)
+        for number in 2...3 { fleet.kill(fleet[number]) }
+        files.change(name, of: uid, on: 2) { $0[$0.count - 6] ^= 1 }
+        try await files.restart(2)
+        await files.run(milliseconds: 4_000)
+        #expect(fleet.server("c", on: 2)?.failure != nil && fleet.server("c", on: 2)?.uid == uid)
+        #expect(await files.put("b", "2"))
+
+        try await files.restart(3)
+        #expect(await files.run(atMost: 30_000) { fleet.isWhole(on: [1, 2, 3]) })
+        #expect(await files.get("a", on: 2) == "1")
     }
 }

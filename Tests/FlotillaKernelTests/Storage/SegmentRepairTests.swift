@@ -145,7 +145,7 @@ import Testing
         #expect(node.jobs.isEmpty)
     }
 
-    @Test func `if no member has the entry and no snapshot helps, the server is given up and replaced`() throws {
+    @Test func `if no member has the entry and no snapshot helps, the server has itself replaced`() throws {
         server.storage.canSnapshot = false
         for number in 1...3 {
             let other = try #require(fleet.server("c", on: number))
@@ -162,8 +162,8 @@ import Testing
             fleet.run(milliseconds: 1_000)
         }
         #expect(server.isDeleted && node.kernel.serversInRepair.isEmpty)
-        #expect(node.log.contains { if case .serverLost(server.uid) = $0 { true } else { false } })
-        #expect(node.events.contains { if case .serverLost(server.uid, _, _) = $0 { true } else { false } })
+        #expect(!node.log.contains { if case .serverLost = $0 { true } else { false } }, "it votes until it is removed")
+        #expect(node.events.contains { if case .serverDamaged(server.creation.id, _) = $0 { true } else { false } })
         let leader = try #require(fleet.leader(of: "c"))
         #expect(
             fleet.run {

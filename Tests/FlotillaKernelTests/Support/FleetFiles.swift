@@ -194,6 +194,7 @@ final class FleetFiles {
         recovered.peers = replay.nodeState.sortedPeers
         recovered.tombstones = replay.nodeState.sortedTombstones
         recovered.approvals = node.approvals
+        (recovered.roster, recovered.formatLevel) = (node.roster, node.formatLevel)
         recovered.deletedDirectories = recovered.tombstones.map(\.uid).filter { contents.servers[$0] != nil }
         node.status = WALStatus()
         node.incarnation = Incarnation(node.incarnation.rawValue + 1)

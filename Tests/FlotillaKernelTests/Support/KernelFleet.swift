@@ -79,6 +79,10 @@ final class KernelFleet {
     let machines: MachineRegistry
     /// The machines of nodes that do not have `machines`.
     var machinesOfNodes: [NodeName: MachineRegistry] = [:]
+    /// The peers in the settings of nodes that were added later.
+    var peersOfNodes: [NodeID: [(name: NodeName, address: NodeAddress)]] = [:]
+    /// Nodes that stand for an earlier release: no hello from or to them has `Hello.fleetFeature`.
+    var olderNodes: Set<NodeName> = []
     /// The random numbers of a node's next start and of the one before. They are zero for other nodes.
     var starts: [NodeName: (number: UInt64, previous: UInt64)] = [:]
     /// How far the wall clocks of nodes are ahead. Those of other nodes show the true time.
@@ -123,7 +127,7 @@ final class KernelFleet {
         }
         let kernel = Kernel(
             identity: identity, start: starts[identity.name] ?? (0, 0), configuration: configuration,
-            registry: machinesOfNodes[identity.name] ?? machines, seeds: seeds,
+            registry: machinesOfNodes[identity.name] ?? machines, seeds: peersOfNodes[identity.id] ?? seeds,
             recovered: recovered, seed: identity.id.low &* 31 &+ identity.incarnation.rawValue, now: now,
             wallClock: wallClock(of: identity.name),
             applyMark: try marks[identity.name].map { try ApplyMark($0) } ?? ApplyMark())
@@ -308,11 +312,26 @@ final class KernelFleet {
             case .client(let client): client.take(&bytes)
             case .node(let target, let link):
                 note(bytes, from: node)
+                if !olderNodes.isDisjoint(with: [node.name, target.name]) { removeFeatures(from: &bytes) }
                 do { try target.kernel.receive(&bytes, on: link) } catch { Issue.record("\(error)") }
                 #expect(bytes.readableBytes == 0, "a kernel left whole frames behind")
             }
         }
         return delivered
+    }
+
+    /// Clears the features of a hello, which is the first frame of a connection.
+    private func removeFeatures(from bytes: inout ByteBuffer) {
+        let start = bytes.readerIndex + FrameHeader.byteCount
+        guard let type = bytes.getInteger(at: bytes.readerIndex + 4, as: UInt8.self).flatMap(FrameType.init),
+            type == .hello || type == .welcome,
+            var reader = bytes.getSlice(at: start, length: bytes.writerIndex - start).map({ WireReader($0) }),
+            var hello = try? Hello(from: &reader)
+        else { return }
+        hello.features = 0
+        var body = ByteBuffer()
+        hello.encode(into: &body)
+        bytes.setBuffer(body, at: start)
     }
 
     private func note(_ bytes: ByteBuffer, from node: Node) {

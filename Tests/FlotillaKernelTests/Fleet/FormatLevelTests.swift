@@ -1,0 +1,131 @@
+import FlotillaConsensus
+import FlotillaMachine
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaKernel
+@testable import FlotillaStorage
+
+/// Entries get new contents only once the nodes of all members have marked their data directories.
+@Suite struct FormatLevelTests {
+    /// Three nodes of an earlier release, with a cluster.
+    private func olderFleet(_ upgrade: MachineUpgrade) throws -> KernelFleet {
+        var configuration = KernelConfiguration()
+        configuration.machineUpgrade = upgrade
+        let fleet = try KernelFleet(3, configuration: configuration)
+        fleet.olderNodes = Set(fleet.nodes.map(\.name))
+        try fleet.start("c", on: [1, 2, 3])
+        return fleet
+    }
+
+    private func upgrade(_ numbers: ClosedRange<Int>, of fleet: KernelFleet) throws {
+        for number in numbers {
+            fleet.olderNodes.remove(fleet[number].name)
+            fleet[number].roster = nil
+            try fleet.restart(number)
+            fleet.run(milliseconds: 1_500)
+        }
+    }
+
+    /// The levels of all directories, and of all members of `c`.
+    private func levels(_ fleet: KernelFleet) -> Set<FormatLevel?> {
+        Set(fleet.nodes.map(\.formatLevel) + (1...3).map { fleet.server("c", on: $0)?.core.configuration.formatLevel })
+    }
+
+    @Test(arguments: MachineUpgrade.allCases)
+    func `a new cluster on new nodes begins at the highest level`(upgrade: MachineUpgrade) throws {
+        var configuration = KernelConfiguration()
+        configuration.machineUpgrade = upgrade
+        let fleet = try KernelFleet(3, configuration: configuration)
+        #expect(try fleet.tryStart(id: 1, on: [1, 2, 3], .named)?.started != nil)
+        #expect(levels(fleet) == [.highest] && fleet.server("c", on: 3)?.core.configurationIndex == .zero)
+    }
+
+    @Test func `the level rises when the last node is upgraded, and not before`() throws {
+        let fleet = try olderFleet(.all)
+        try upgrade(1...2, of: fleet)
+        let member = try #require(fleet.server("c", on: 3)).uid
+        let spare = try fleet.addNode("n4", peers: ["n1": 1])
+        fleet.run(milliseconds: 1_500)
+        #expect(try fleet.changeMembers(.move(member, to: fleet[spare].name))?.failure?.code == .unsupported)
+        fleet.kill(fleet[3])
+        fleet.run(milliseconds: 3_000)
+        #expect(levels(fleet) == [.original])
+        try upgrade(3...3, of: fleet)
+        #expect(fleet.run { levels(fleet) == [.moves] })
+        for number in 1...3 { try fleet.restart(number) }
+        #expect(levels(fleet) == [.moves])
+    }
+
+    @Test(arguments: [MachineUpgrade.manual, .quorum])
+    func `with other settings only an operator raises the level`(setting: MachineUpgrade) throws {
+        let fleet = try olderFleet(setting)
+        try upgrade(1...3, of: fleet)
+        for number in 1...3 { try fleet.restart(number) }
+        fleet.run(milliseconds: 3_000)
+        #expect(levels(fleet) == [.original])
+        let unknown = FormatLevel(FormatLevel.highest.rawValue + 1)
+        #expect(fleet.ask(.fleet(.approveFormatLevel(unknown)), at: 2)?.failure?.code == .invalidArgument)
+        #expect(fleet.ask(.fleet(.approveFormatLevel(.moves)), at: 2)?.roster?[fleet[2].id]?.level == .moves)
+        #expect(fleet.run { levels(fleet) == [.moves] })
+    }
+
+    @Test func `a cluster keeps its level until each member's directory is marked`() throws {
+        let fleet = try olderFleet(.manual)
+        try upgrade(1...3, of: fleet)
+        fleet[3].savesRosterPromptly = false
+        #expect(fleet.ask(.fleet(.approveFormatLevel(.moves)), at: 1)?.roster != nil)
+        try fleet.start("d", on: [3, 1, 2])
+        fleet.run(milliseconds: 2_000)
+        for name in ["c", "d"] { #expect(fleet.server(name, on: 3)?.core.configuration.formatLevel == .original) }
+        let job = try #require(fleet[3].jobs.first { if case .markDirectory(.moves) = $0.work { true } else { false } })
+        fleet[3].kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.done)))
+        #expect(
+            fleet.run { ["c", "d"].allSatisfy { fleet.server($0, on: 3)?.core.configuration.formatLevel == .moves } })
+    }
+
+    @Test func `a node that has gone back to an earlier release offers no level any more`() throws {
+        let fleet = try olderFleet(.all)
+        try upgrade(1...2, of: fleet)
+        fleet.olderNodes.insert(fleet[1].name)
+        fleet[1].roster = nil
+        try fleet.restart(1)
+        fleet.run(milliseconds: 500)
+        try upgrade(3...3, of: fleet)
+        fleet.run(milliseconds: 2_000)
+        #expect(levels(fleet) == [.original])
+    }
+
+    @Test func `a new node takes on no level before it has met its peers`() throws {
+        let fleet = try KernelFleet(2)
+        fleet.kill(fleet[2])
+        fleet.run(milliseconds: 2_000)
+        #expect(fleet[1].formatLevel == .original)
+    }
+
+    @Test func `a node of an earlier release gets members only of clusters at the original level`() throws {
+        let fleet = try KernelFleet(3)
+        try fleet.start("c", on: [1, 2, 3])
+        fleet.olderNodes = [try NodeName("n4")]
+        try fleet.addNode("n4", peers: ["n1": 1])
+        #expect(fleet.run { fleet.sees(1, 4) })
+        let error = try fleet.changeMembers(.add(on: fleet[4].name, .voter))?.failure
+        #expect(error?.code == .clusterChangeNotPermitted && error?.message.contains("format level 1") == true)
+        try fleet.start("d", on: [1, 4])
+        fleet.run(milliseconds: 2_000)
+        #expect(fleet.server("d", on: 4)?.core.configuration.formatLevel == .original)
+    }
+
+    @Test func `a node on a new disk takes on the level of its fleet, and gets its member back`() throws {
+        let fleet = try olderFleet(.manual)
+        try upgrade(1...3, of: fleet)
+        fleet.ask(.fleet(.approveFormatLevel(.moves)), at: 1)
+        #expect(fleet.run { levels(fleet) == [.moves] })
+        fleet.kill(fleet[3])
+        try fleet.wipe(fleet[3], as: NodeID(high: 9, low: 9))
+        #expect(fleet.run { fleet.sees(1, 3) })
+        #expect(fleet.ask(.rebuildNode(fleet[3].name), at: 1) == .done)
+        #expect(fleet.run { fleet.isWhole(on: [1, 2, 3]) } && levels(fleet) == [.moves])
+    }
+}

@@ -1,0 +1,100 @@
+import FlotillaConsensus
+import FlotillaWire
+import Testing
+
+@testable import FlotillaKernel
+
+/// Nodes whose rosters have no identity in common.
+@Suite struct StrangerTests {
+    /// Nodes `n1` and `n2`, with a cluster.
+    private let fleet: KernelFleet
+
+    init() throws {
+        var configuration = KernelConfiguration()
+        configuration.rebuildAfter = .seconds(1)
+        fleet = try KernelFleet(1, configuration: configuration, knowsAll: false)
+        try fleet.addNode("n2", peers: ["n1": 1])
+        try fleet.start("c", on: [1, 2])
+    }
+
+    /// Adds a node that is a fleet of its own, with a cluster.
+    private func addUsedNode(_ name: String) throws -> Int {
+        let number = try fleet.addNode(name)
+        #expect(try fleet.client(of: fleet[number]).start("other", machine: "counter", on: [name])?.started != nil)
+        return number
+    }
+
+    /// Restarts a node at the address of `n2`, which has ended.
+    private func giveAddressOfSecond(to number: Int) throws {
+        fleet.kill(fleet[2])
+        (fleet[number].address, fleet[2].address) = (fleet[2].address, NodeAddress(host: "nowhere", port: 1))
+        try fleet.restart(number)
+    }
+
+    private func expectApart(_ number: Int, because reason: String) {
+        fleet.run(milliseconds: 4_000)
+        #expect(fleet[1].kernel.roster[fleet[number].id] == nil && fleet[number].kernel.roster[fleet[1].id] == nil)
+        #expect(fleet.server("c", on: number) == nil)
+        #expect(
+            fleet[1].events.contains { if case .peerRefused(let text) = $0 { text.contains(reason) } else { false } })
+    }
+
+    private func meet(_ number: Int) -> ClientResponse? {
+        fleet.ask(.meetNode(fleet[number].name, fleet[number].address, timeoutMilliseconds: 2_000), at: 1)
+    }
+
+    @Test func `a node of another fleet that gets the address of its namesake gets no data`() throws {
+        let stranger = try addUsedNode("n2")
+        try giveAddressOfSecond(to: stranger)
+        expectApart(stranger, because: "each has a node named n2")
+    }
+
+    @Test func `a used node that answers for one of another name is refused`() throws {
+        let stranger = try addUsedNode("x")
+        try giveAddressOfSecond(to: stranger)
+        expectApart(stranger, because: "a node of another name was dialled")
+    }
+
+    @Test func `an unused node with peers of its own does not belong to whoever dials it`() throws {
+        let stranger = try fleet.addNode("n2", peers: ["m1": 99])
+        try giveAddressOfSecond(to: stranger)
+        expectApart(stranger, because: "each has a node named n2")
+    }
+
+    @Test(arguments: [true, false])
+    func `an unused namesake joins if it dials or has no peers`(dials: Bool) throws {
+        fleet.kill(fleet[2])
+        let empty = try fleet.addNode("n2", peers: dials ? ["n1": 1] : [:])
+        if !dials { try giveAddressOfSecond(to: empty) }
+        #expect(fleet.run { fleet.sees(1, empty) })
+    }
+
+    @Test func `used fleets without a common name join if one was told to reach the other`() throws {
+        let stranger = try addUsedNode("x")
+        fleet.peersOfNodes[fleet[stranger].id] = [(fleet[1].name, fleet[1].address)]
+        try fleet.restart(stranger)
+        #expect(fleet.run { fleet.sees(1, stranger) && fleet.sees(2, stranger) })
+    }
+
+    @Test func `used fleets with a common name join only at an operator's request, while it is not up twice`() throws {
+        let stranger = try addUsedNode("x")
+        let namesake = try fleet.addNode("n2", peers: ["x": stranger])
+        #expect(fleet.run { fleet.sees(stranger, namesake) })
+        #expect(meet(stranger)?.failure?.code == .unreachable)
+        expectApart(stranger, because: "a node named n2 is up in both")
+        fleet.kill(fleet[namesake])
+        fleet.peersOfNodes[fleet[stranger].id] = [(fleet[1].name, fleet[1].address)]
+        try fleet.restart(stranger)
+        expectApart(stranger, because: "each has a node named n2")
+        #expect(meet(stranger) == .done)
+        #expect(fleet.run { fleet.sees(2, stranger) })
+    }
+
+    @Test func `a used namesake that was met is not taken for a node that came back empty`() throws {
+        let stranger = try addUsedNode("n2")
+        fleet.kill(fleet[2])
+        #expect(meet(stranger) == .done)
+        fleet.run(milliseconds: 5_000)
+        #expect(fleet.marks(of: fleet[2].id) == [.active] && fleet.server("c", on: stranger) == nil)
+    }
+}

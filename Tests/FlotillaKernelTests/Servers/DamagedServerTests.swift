@@ -1,0 +1,105 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+import Testing
+
+@testable import FlotillaKernel
+
+/// A damaged server votes until its removal is committed.
+@Suite struct DamagedServerTests {
+    private func fleet(_ count: Int, delay: Int) throws -> KernelFleet {
+        var configuration = KernelConfiguration()
+        configuration.comparedEntries = 8
+        let fleet = try KernelFleet(count, configuration: configuration)
+        try fleet.start("c", on: Array(1...count))
+        #expect(try fleet.add(7, at: 1) == 7)
+        fleet.delay = { _, _ in .milliseconds(delay) }
+        return fleet
+    }
+
+    /// Waits until a condition holds. Meanwhile no damaged server may go before some member has committed its removal.
+    private func run(_ fleet: KernelFleet, watching damaged: [HostedServer], until holds: () -> Bool) -> Bool {
+        var early: Set<ServerUID> = []
+        let isOver = fleet.run(atMost: 40_000) {
+            let known = fleet.hosts.compactMap { fleet.server("c", on: $0)?.core }.filter(\.hasBeenMember)
+            for server in damaged where server.isDeleted {
+                if known.allSatisfy({ $0.committedConfiguration.member(server.uid) != nil }) {
+                    early.insert(server.uid)
+                }
+            }
+            return holds()
+        }
+        return isOver && early.isEmpty
+    }
+
+    @Test(arguments: [0, 15, 100], [1, 2])
+    func `the damaged one of a pair helps to elect the leader that replaces it`(delay: Int, hurt: Int) throws {
+        let fleet = try fleet(2, delay: delay)
+        try fleet.restart(hurt)
+        let damaged = try fleet.damageSnapshot(on: hurt)
+        #expect(run(fleet, watching: [damaged]) { fleet.isWhole(on: [1, 2]) })
+        #expect(try fleet.add(1, at: fleet.servingLeader().node) == 8)
+    }
+
+    @Test(arguments: [0, 15, 100], [[1, 2], [2, 3]])
+    func `two damaged members of three are replaced one after the other`(delay: Int, hurt: [Int]) throws {
+        let fleet = try fleet(3, delay: delay)
+        fleet.run(milliseconds: 500)
+        let damaged = try hurt.map { try fleet.damageSnapshot(on: $0) }
+        let whole = try #require(fleet.server("c", on: 6 - hurt[0] - hurt[1]))
+        var fewestVoters = 3
+        let isOver = run(fleet, watching: damaged) {
+            fewestVoters = min(fewestVoters, whole.core.configuration.voters.count)
+            return fleet.isWhole(on: [1, 2, 3])
+        }
+        #expect(isOver && fewestVoters >= 2)
+        #expect(!fleet.nodes.flatMap(\.events).contains { if case .memberRefused = $0 { true } else { false } })
+        #expect(try fleet.add(1, at: fleet.servingLeader().node) == 8)
+    }
+
+    /// - Parameter differs: whether its state differs from the others'; otherwise its snapshot is damaged.
+    @Test(arguments: [15, 250], [true, false])
+    func `four voters of which one is down keep their leader`(delay: Int, differs: Bool) throws {
+        let fleet = try fleet(4, delay: 0)
+        fleet.run(milliseconds: 500)
+        let (leader, damaged) = (try #require(fleet.server("c", on: 1)), try #require(fleet.server("c", on: 2)))
+        if differs {
+            try damaged.spoil(with: 5 as Int64)
+            fleet.client(of: fleet[1]).submit((0..<10).map { _ in TestClient.addition(0) }, to: leader.uid)
+        } else {
+            try fleet.damageSnapshot(on: 2)
+        }
+        fleet.kill(fleet[4])
+        fleet.delay = { _, _ in .milliseconds(delay) }
+        #expect(
+            run(fleet, watching: [damaged]) {
+                damaged.isDeleted && leader.core.committedConfiguration.voters.count == 4
+            })
+        #expect(leader.core.term == 1)
+        fleet.delay = { _, _ in .zero }
+        #expect(try fleet.add(1, at: 1) == 8)
+    }
+
+    @Test func `the permission of a leader of an earlier release is ignored`() throws {
+        let fleet = try fleet(3, delay: 0)
+        fleet.kill(fleet[3])
+        let (leader, damaged) = (try #require(fleet.server("c", on: 1)), try fleet.damageSnapshot(on: 2))
+        let address = ConsensusAddress(cluster: leader.creation.clusterID, sender: leader.uid, target: damaged.uid)
+        let peer = try #require(fleet[1].kernel.peersByID[fleet[2].id])
+        fleet[1].kernel.send(.replacement(Replacement(address: address, isGranted: true)), to: peer)
+        fleet.run(milliseconds: 3_000)
+        #expect(try !damaged.isDeleted && fleet.add(1, at: 1) == 8)
+    }
+
+    @Test func `a damaged member that is restarted whole is not replaced later`() throws {
+        let fleet = try fleet(3, delay: 0)
+        fleet.kill(fleet[3])
+        let uid = try fleet.damageSnapshot(on: 2).uid
+        fleet.run(milliseconds: 1_000)
+        try fleet.restart(2)
+        fleet.run(milliseconds: 6_000)
+        try fleet.restart(3)
+        fleet.run(milliseconds: 2_000)
+        #expect(fleet.isWhole(on: [1, 2, 3]) && fleet.server("c", on: 2)?.uid == uid)
+    }
+}
