@@ -32,7 +32,7 @@ extension World {
         }
         guard reached("run an approved version: \(state(of: cluster))", isRaised) else { return false }
         expect(nil, for: "a command of version 1", in: cluster, petitioner) { petitioner.add(-1, to: $0, on: $1) }
-        return end(cluster, petitioner) && isGone(cluster)
+        return endHerald(cluster, petitioner)
     }
 
     /// For a command, each member must call a handler and have another command appended, whether it leads or not. None may
@@ -53,7 +53,7 @@ extension World {
         }
         guard install(version: 0, on: members, &random), takesCommands(cluster, from: petitioner) else { return false }
         wait(random.time(0...2_000_000_000))
-        return end(cluster, petitioner) && isGone(cluster)
+        return endHerald(cluster, petitioner)
     }
 
     private func haveAllActed(in cluster: ClusterID) -> Bool {
@@ -63,6 +63,13 @@ extension World {
                 let echoes = server.machine.overview.first { $0.name == Herald.echoesName }?.value ?? 0
                 return calledOnce.hasCalled(server.uid) && echoes >= members.count
             }
+    }
+
+    /// Ends a trial's cluster. The nodes lose its machine then, so no crash may bring a server back.
+    private func endHerald(_ cluster: ClusterID, _ petitioner: Petitioner) -> Bool {
+        guard end(cluster, petitioner), isGone(cluster) else { return false }
+        wait(1_000_000_000)
+        return true
     }
 
     /// Nodes remember approvals, so each trial has another name.

@@ -20,7 +20,7 @@ extension World {
     /// Two operators move members at the same time, while something goes wrong. Each move must come to an end, and leave as many voters as
     /// there were.
     func tryMoves(_ nodes: [Int], _ petitioner: Petitioner, _ random: inout Randomness) -> Bool {
-        let size = min(nodes.count - 1, random.pick([1, 2, 3, 3, 3, 3]))
+        let size = min(nodes.count - 1, random.pick([1, 2, 3, 3, 3, 3, 3, 3]))
         let request = startRequest(&random, on: Array(nodes.prefix(size)))
         let cluster = request.cluster
         guard start(request, by: petitioner, at: nodes[0]), canMove(cluster, petitioner) else { return false }
@@ -32,7 +32,7 @@ extension World {
             let free = nodes.filter { node in !members.contains { $0.id.node == computers[node].name } }
             let trouble = random.pick(
                 [.crashes, .crashes, .leavingTarget, .cancellation]
-                    + (size == 3 ? [MoveTrouble.lostMember, .lostMember] : []))
+                    + (size == 3 ? [MoveTrouble](repeating: .lostMember, count: 4) : []))
             let target = random.pick(free)
             let others = nodes.filter { $0 != target }
             if trouble == .lostMember { cut(target, from: others) }

@@ -22,7 +22,10 @@ extension World {
         let trouble = random.pick(StartTrouble.allCases)
         // Only a chosen start promises something about silent nodes, and only among clusters of one size.
         let mode: ClientRequest.StartCluster.Mode = trouble == .none ? random.pick([.chosen, .named]) : .chosen
-        let size = random.pick([1, 2, 3, 3, 3].filter { 2 * $0 <= nodes.count + 2 })
+        // Mostly two clusters fit beside each other, so that no node's own check keeps the second one out.
+        let fits = random.chance(perMille: 750)
+        let size = fits ? random.pick([1, 2, 3, 3, 3].filter { $0 + $0 / 2 < nodes.count }) : 3
+        let order = random.shuffled(nodes)
         let apart = trouble == .partition ? Array(nodes.prefix(random.number(1...nodes.count / 2))) : []
         let rest = computers.indices.filter { !apart.contains($0) }
         for host in apart { cut(host, from: rest) }
@@ -30,7 +33,7 @@ extension World {
         wait(random.pick([0, 0, 4_000_000_000]))
         var rivals: [ClusterID] = []
         for number in 0..<random.number(2...3) {
-            let hosts = Array(random.shuffled(nodes).prefix(size))
+            let hosts = (0..<size).map { order[(number * (fits ? size : 1) + $0) % order.count] }
             var request = startRequest(&random, on: hosts, timeoutMilliseconds: 3_000)
             request.mode = mode
             rivals.append(request.cluster)
