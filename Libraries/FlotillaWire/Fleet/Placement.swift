@@ -1,8 +1,8 @@
 /// Chooses nodes for the members of clusters.
 ///
 /// Nodes that are up come first, then zones in which the cluster has the fewest members, then the nodes with the fewest
-/// members, if those are known. A hash of the cluster's name decides the rest. So all who place one cluster at the same time
-/// choose the same nodes, and different clusters are spread over the fleet.
+/// members. Where those are not counted, a hash of the cluster's name decides instead. So all who place one cluster at the
+/// same time choose the same nodes, and different clusters are spread over the fleet.
 package struct Placement: Sendable {
     /// The nodes that may get members, in order of their names.
     package let nodes: [NodeName]
@@ -52,11 +52,11 @@ package struct Placement: Sendable {
         let staying = others.filter { $0 != old }
         let ranks = nodes.filter { !others.contains($0) }.map { node in
             (
-                down.contains(node) ? 1 : 0, neighbours(of: node, among: staying), counts?[node] ?? 0,
-                Self.hash("\(cluster)@\(node)"), node
+                down.contains(node) ? 1 : 0, neighbours(of: node, among: staying),
+                counts.map { UInt64(clamping: $0[node] ?? 0) } ?? Self.hash("\(cluster)@\(node)"), node
             )
         }
-        guard let best = ranks.min(by: <)?.4 else { return nil }
+        guard let best = ranks.min(by: <)?.3 else { return nil }
         counts?[best, default: 0] += 1
         return best
     }

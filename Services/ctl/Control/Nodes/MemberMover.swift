@@ -18,7 +18,7 @@ struct MemberMover: Sendable {
     private static let patience = Duration.seconds(10)
 
     /// Why a member can't be moved.
-    static let noFreeNode = "it has a member on each node that could take another; name more nodes with --to"
+    static let noFreeNode = "it has a member on each node that could take another"
 
     let client: FlotillaClient
     let name: ClusterName
