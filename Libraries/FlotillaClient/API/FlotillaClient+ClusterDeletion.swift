@@ -23,12 +23,12 @@ extension FlotillaClient {
     ///   `CancellationError` if the task is cancelled between two attempts. The cluster may still be deleted then, too.
     public func deleteCluster(_ name: ClusterName, timeout: Duration? = nil) async throws {
         var attempt = Deletion(name: name, deadline: deadline(timeout))
-        do { try await refuseIfUnknown(name, attempt.deadline) } catch let error as FlotillaError
-            where error.code == .unknownCluster
-        {
+        do {
+            try await refuseIfUnknown(name, attempt.deadline)
+            while try await !tryToDelete(&attempt) { try await pause(before: attempt.deadline) }
+        } catch let error as FlotillaError where error.code == .unknownCluster {
             throw await refusalOfIdleCluster(name, attempt.deadline) ?? error
         }
-        while try await !tryToDelete(&attempt) { try await pause(before: attempt.deadline) }
     }
 
     /// Throws `unknownCluster` if no node that can be reached hosts a member. Endpoints that can't be reached get half
@@ -126,7 +126,8 @@ extension FlotillaClient {
         return await withTaskGroup(of: Bool.self) { group in
             for member in found.configuration.members {
                 group.addTask {
-                    (try? await self.inspect(attempt.name, found.cluster, at: member.address, deadline))?.isDeleted ?? false
+                    (try? await self.inspect(attempt.name, found.cluster, at: member.address, deadline))?.isDeleted
+                        ?? false
                 }
             }
             return await group.contains(true)

@@ -48,9 +48,17 @@ extension FlotillaClient {
         guard let own = connected.first(where: { $0.node.name == name }) else {
             throw FlotillaError(.unreachable, "node \(name) is not connected")
         }
-        let response = try await ask(.markNode(own.node.id, .empty, count: 0), at: own.address, of: name, deadline)
-        try await spread(response?.fleet(), of: own.node.id, to: connected, deadline)
-        return response != nil
+        while true {
+            do {
+                let response = try await ask(
+                    .markNode(own.node.id, .empty, count: 0), at: own.address, of: name, deadline)
+                try await spread(response?.fleet(), of: own.node.id, to: connected, deadline)
+                return response != nil
+            } catch let error as FlotillaError where error.code == .busy && deadline > .now() {
+                // The node is still writing that its last server is deleted.
+                try await pause(before: deadline)
+            }
+        }
     }
 
     /// When a node that should answer at once is given up.
@@ -76,7 +84,8 @@ extension FlotillaClient {
     @discardableResult
     public func markNode(_ name: NodeName, asDrained isDrained: Bool, timeout: Duration? = nil) async throws -> Bool {
         let deadline = deadline(timeout)
-        return try await ask(.drainNode(isDrained), at: try await address(of: name, deadline), of: name, deadline) != nil
+        return try await ask(.drainNode(isDrained), at: try await address(of: name, deadline), of: name, deadline)
+            != nil
     }
 }
 
@@ -84,7 +93,9 @@ extension Roster {
     /// Those of some silent nodes that won't learn from other nodes what they have missed: they keep no roster.
     func withoutRoster(_ silent: [SilentNode]) -> [SilentNode] {
         silent.filter { node in
-            !nodes.contains { $0.zone != nil && $0.mark != .forgotten && ($0.name == node.name || $0.address == node.address) }
+            !nodes.contains {
+                $0.zone != nil && $0.mark != .forgotten && ($0.name == node.name || $0.address == node.address)
+            }
         }
     }
 }
