@@ -12,8 +12,8 @@ extension FlotillaClient {
     /// whether they have stored the end of this very cluster.
     ///
     /// - Throws: `FlotillaError`:
-    ///   - `unknownCluster` if no node that can be reached hosts a member, and this call has not asked for the deletion
-    ///     yet.
+    ///   - `unknownCluster` if no node that can be reached hosts a member, at most one node is silent, and this call has
+    ///     not asked for the deletion yet.
     ///   - `refused` if all servers that can be reached are stopped or lost.
     ///   - `ambiguousName` if several clusters have the name.
     ///   - `noLeader`, `transferring` or `unreachable` if no leader could be asked before the deadline. Nothing was
@@ -27,7 +27,10 @@ extension FlotillaClient {
             try await refuseIfUnknown(name, attempt.deadline)
             while try await !tryToDelete(&attempt) { try await pause(before: attempt.deadline) }
         } catch let error as FlotillaError where error.code == .unknownCluster {
-            throw await refusalOfIdleCluster(name, attempt.deadline) ?? error
+            if let refusal = await refusalOfIdleCluster(name, attempt.deadline) { throw refusal }
+            let isHidden = try await onLoop { core, complete in complete(.success(core.mayBeOnSilentNodes(core.cluster(name)))) }
+            guard isHidden else { throw error }
+            throw FlotillaError(.unreachable, "nobody knows whether there is a cluster \(name): \(error.message)")
         }
     }
 

@@ -163,14 +163,20 @@ extension ClientCore {
 
     /// Fails everything that waits for a cluster, if all nodes say that they host no member.
     ///
-    /// Endpoints and nodes of known members that can't be reached may still host one, so the client waits for these.
+    /// Endpoints and nodes of known members that can't be reached may still host one, so the client waits for these. It
+    /// also waits while several nodes are silent.
     func failIfUnknownEverywhere(_ cluster: ClusterRoute) {
         let open = candidates(for: cluster).filter { !cluster.addressesWithoutMember.contains($0) }
         guard !cluster.addressesWithoutMember.isEmpty, open.allSatisfy(isOutOfReach) else { return }
         if !isOwnStore(cluster), !cluster.asksAllNodes { return askAllNodes(cluster) }
         let isAwaited = open.contains { endpoints.contains($0) || cluster.memberAddresses.contains($0) }
-        guard !isListingNodes, !isAwaited else { return }
+        guard !isListingNodes, !isAwaited, !mayBeOnSilentNodes(cluster) else { return }
         fail(cluster, FlotillaError(.unknownCluster, noMemberMessage(cluster)))
+    }
+
+    /// Whether so many nodes of the fleet are silent that they may have a majority of a cluster of three.
+    func mayBeOnSilentNodes(_ cluster: ClusterRoute) -> Bool {
+        !isOwnStore(cluster) && Set(silentNodes.compactMap(\.name)).count > 1
     }
 
     /// Fails everything that waits for a cluster.

@@ -68,7 +68,7 @@ extension Kernel {
 
     /// The nodes that this one knows, including itself, each name once.
     func nodes(after name: NodeName?) -> NodePage {
-        let known = Dictionary(grouping: peers, by: \.name)
+        let known = Dictionary(grouping: peers.filter(isInFleet), by: \.name)
         let names = Set(known.keys).union([identity.name]).sorted().drop { name != nil && $0 <= (name ?? $0) }
         let page = names.prefix(Limits.nodesPerPage).compactMap { name -> NodePage.Node? in
             guard name != identity.name else { return NodePage.Node(name: name, address: identity.address) }

@@ -37,6 +37,7 @@ extension Kernel {
             own: Strangers.Side(roster: roster, introduction: greeting.introduction),
             other: Strangers.Side(roster: update.roster, introduction: introduction))
         if let obstacle = strangers.obstacle {
+            dialled?.isStranger = true
             let reason =
                 "nodes \(identity.name) at \(identity.address) and \(node.name) at \(node.address) belong to different "
                 + "fleets, and \(obstacle). Correct the address, or join the fleets with: flotilla node meet"
@@ -69,6 +70,11 @@ extension Kernel {
     /// or that its members were left behind. So its servers don't campaign yet.
     var isStarting: Bool {
         now < startedAt + .seconds(1) && peers.contains { !$0.wasTried && needsDial($0) }
+    }
+
+    /// Whether clients are told of a peer. Settings may name a node of another fleet, or one that was forgotten.
+    func isInFleet(_ peer: Peer) -> Bool {
+        peer.id != nil || !peer.isStranger && !wasMet(peer.name)
     }
 
     /// The nodes of the settings that no node of the fleet has ever met.

@@ -22,6 +22,9 @@ extension Kernel {
     func identitiesToForget(of name: NodeName) -> ClientResponse {
         let known = peers.filter { $0.name == name && $0.id?.isStandIn == false }
         let gone = known.filter { !$0.isUp }.compactMap(\.id)
+        if known.isEmpty, name != identity.name, wasMet(name) {
+            return .error(FlotillaError(.invalidArgument, "node \(name) is forgotten already"))
+        }
         guard gone.isEmpty else { return .identities(gone) }
         let isUp = name == identity.name || !known.isEmpty
         let reason =

@@ -11,6 +11,8 @@ final class Peer {
     var address: NodeAddress
     /// `nil` while only a name and an address are known, from the configuration or a request.
     var id: NodeID?
+    /// Whether the node at its address has turned out to belong to another fleet. It counts only while `id` is `nil`.
+    var isStranger = false
     /// How often the node was started.
     var incarnation = Incarnation(0)
     /// The start of this incarnation, from the node's hello; `nil` until one has come.

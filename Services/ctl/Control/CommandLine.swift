@@ -92,7 +92,7 @@ public enum ControlCommandLine {
 
 /// Makes arguments what the parser expects.
 enum Arguments {
-    private static let global = ["--endpoints", "--certs-dir", "--timeout", "--output", "--cluster"]
+    private static let global = ["--endpoints", "--certs-dir", "--timeout", "--output", "--cluster", "--id"]
 
     /// Global options may stand before the command, and `counter add` takes numbers below zero.
     static func normalize(_ arguments: [String]) -> [String] {

@@ -1,0 +1,74 @@
+import FlotillaClient
+import FlotillaMachine
+import FlotillaNode
+import FlotillaWire
+import Foundation
+import Halls
+import Logging
+
+/// Three nodes in this process, each with its own log on the disk, and a client of them.
+package struct ThreeNodes: Sendable {
+    package let client: FlotillaClient
+    private let directory: String
+    private let running: [Task<Void, any Error>]
+
+    /// - Parameter directory: must be on a real disk, and is removed in the end.
+    package static func run<Value: Sendable>(
+        in directory: String, _ body: @Sendable (ThreeNodes) async throws -> Value
+    ) async throws -> Value {
+        let nodes = try await ThreeNodes(in: directory)
+        do {
+            let value = try await body(nodes)
+            try await nodes.end()
+            return value
+        } catch {
+            // The first error says more than what follows from it.
+            try? await nodes.end()
+            throw error
+        }
+    }
+
+    private init(in directory: String) async throws {
+        var machines = MachineRegistry()
+        machines.register(HallByHand.self, as: "by-hand")
+        machines.register(CodableHall.self, as: "codable")
+        var logger = Logger(label: "benchmark")
+        logger.logLevel = .warning
+        var running: [Task<Void, any Error>] = []
+        var addresses: [NodeAddress] = []
+        for name in try Self.names() {
+            let configuration = NodeConfiguration(
+                name: name, listen: NodeAddress(host: "127.0.0.1", port: 0), dataDirectory: "\(directory)/\(name)")
+            let node = FlotillaNode(configuration: configuration, machines: machines, logger: logger)
+            running.append(Task { try await node.run() })
+            addresses.append(try await node.address())
+        }
+        self.directory = directory
+        self.running = running
+        client = try await FlotillaClient.connect(to: addresses)
+        // Any of them may be asked to start a cluster, and must know the others.
+        for (place, name) in try Self.names().enumerated() {
+            for (other, address) in zip(try Self.names(), addresses).dropFirst(place + 1) {
+                try await client.introduce(name, to: other, at: address)
+            }
+        }
+    }
+
+    private static func names() throws -> [NodeName] { try ["n1", "n2", "n3"].map { try NodeName($0) } }
+
+    /// Starts a cluster on all of them.
+    package func start<Machine: StateMachine>(
+        _ machine: String, of type: Machine.Type
+    ) async throws -> ClusterClient<Machine> {
+        let name = try ClusterName(machine)
+        _ = try await client.startCluster(name, machine: machine, nodes: try Self.names(), timeout: .seconds(20))
+        return client.cluster(name, of: type)
+    }
+
+    private func end() async throws {
+        await client.shutdown()
+        for task in running { task.cancel() }
+        for task in running { try await task.value }
+        try FileManager.default.removeItem(atPath: directory)
+    }
+}
