@@ -18,8 +18,8 @@ extension FlotillaClient {
 
     /// As `forgetNode(_:timeout:)`.
     ///
-    /// - Parameter isForced: whether to forget a node that has never shown that it is empty. Clusters that only it has are
-    ///   lost.
+    /// - Parameter isForced: whether to forget a node that has never shown that it is empty. Clusters that no answering
+    ///   node has lose their member there.
     @discardableResult
     public func forgetNode(_ name: NodeName, isForced: Bool, timeout: Duration? = nil) async throws -> [SilentNode] {
         let deadline = deadline(timeout)
@@ -42,10 +42,13 @@ extension FlotillaClient {
         let roster = try await roster(deadline) ?? Roster()
         for isTrial in [true, false] {
             if !isTrial, !isForced, nodes.contains(where: { roster[$0]?.mark.mayHaveServers == true }) {
+                let advice =
+                    connected.contains { $0.node.name == name }
+                    ? "It runs with a new disk: run 'flotilla node rebuild \(name)'"
+                    : "Start it and run 'flotilla node decommission \(name)'. If it is gone for good, add --force"
                 throw FlotillaError(
                     .refused,
-                    "node \(name) has not shown that it is empty, and may have clusters that no other node knows. Start it "
-                        + "and run 'flotilla node decommission \(name)'. If it is gone for good, add --force")
+                    "node \(name) has not shown that it is empty, and may have clusters that no answering node knows. " + advice)
             }
             for address in addresses {
                 let request = ClientRequest.forgetNode(

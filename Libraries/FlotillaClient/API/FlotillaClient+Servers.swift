@@ -189,6 +189,19 @@ extension FlotillaClient {
             "\(server) is no member any more, but its server was not \(word); try again: \(error.reasonOfEnd)")
     }
 
+    /// The server that a node has of the cluster in `clusterIDs`; `nil` if the name must be enough.
+    private func chosenServer(_ server: ServerID, at address: NodeAddress, _ deadline: NIODeadline) async throws -> ServerUID? {
+        let name = try ClusterName(server.name)
+        guard let meant = configuration.clusterIDs[name],
+            let found = try await inspect(name, at: address, of: server.node, deadline)?.servers, let first = found.first
+        else { return nil }
+        let own = found.filter { $0.cluster == meant }
+        guard let chosen = own.first(where: { $0.state != .lost }) ?? own.first else {
+            throw FlotillaError(.unknownServer, "\(server) is a server of cluster \(first.cluster), and not of \(meant)")
+        }
+        return chosen.uid
+    }
+
     /// - Parameter uid: the only server that is meant; `nil` for the one that has the name.
     private func control(
         _ server: ServerID, uid: ServerUID? = nil, _ action: ServerControl, _ timeout: Duration?
@@ -196,6 +209,7 @@ extension FlotillaClient {
         let deadline = deadline(timeout)
         let cluster = try ClusterName(server.name)
         let address = try await address(of: server.node, deadline)
+        let uid = if let uid { uid as ServerUID? } else { try await chosenServer(server, at: address, deadline) }
         while true {
             let time = deadline.millisecondsLeft
             do throws(FlotillaError) {

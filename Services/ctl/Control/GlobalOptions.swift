@@ -140,6 +140,22 @@ struct GlobalOptions: ParsableArguments {
         }
     }
 
+    /// Runs a command about all members on a node. Where several clusters have one name, its client means the one that has
+    /// a member there.
+    func withClient<Result>(
+        _ context: ControlContext, forMembersOn node: NodeName, _ body: (FlotillaClient) async throws -> Result
+    ) async throws -> Result {
+        try await withClient(context) { client in
+            let namesakes = Dictionary(grouping: try await client.clusters(), by: \.name).filter { $0.value.count > 1 }
+            let meant = namesakes.compactMapValues { all in
+                let there = all.filter { $0.members.contains { $0.node == node } }
+                return there.count == 1 ? there[0].id : nil
+            }
+            guard !meant.isEmpty else { return try await body(client) }
+            return try await withClient(context, { $0.clusterIDs.merge(meant) { given, _ in given } }, body)
+        }
+    }
+
     /// The cluster, or the one of another name, if its state machine is the one that the command speaks to.
     func cluster<Machine: StateMachine>(
         _ client: FlotillaClient, _ machine: String, of type: Machine.Type = Machine.self,

@@ -29,7 +29,7 @@ struct NodeCommand: ParsableCommand {
                 """)
 
         @Argument(help: ArgumentHelp("The node.", valueName: "n1")) var node: String
-        @Flag(help: "Forget it although it has not shown that it is empty. Clusters that only it has are lost.")
+        @Flag(help: "Forget it although it has not shown that it is empty. Clusters that no answering node has lose their member there.")
         var force = false
         @OptionGroup var global: GlobalOptions
 

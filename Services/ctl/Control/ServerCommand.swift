@@ -71,14 +71,12 @@ struct ServerCommand: ParsableCommand {
 
         func execute(_ context: ControlContext) async throws {
             let server = try ServerID(target.server)
-            let (before, after) = try await global.withClient(context) { client in
+            let (before, after) = try await global.withClient(context, about: server.name) { client in
                 let before = try await client.servers(named: server)
-                if let id = global.id {
-                    guard let before else { throw FlotillaError(.unsupported, "node \(server.node) is too old for --id") }
-                    for found in before where found.cluster == id { try await client.deleteServer(server, uid: found.uid) }
-                } else {
-                    try await client.deleteServer(server)
+                if global.id != nil, before == nil {
+                    throw FlotillaError(.unsupported, "node \(server.node) is too old for --id")
                 }
+                try await client.deleteServer(server)
                 // It is deleted by now, whatever comes of this question.
                 return (before, try? await client.servers(named: server))
             }
@@ -105,7 +103,7 @@ private protocol ServerAction: ControlCommand {
 extension ServerAction {
     func execute(_ context: ControlContext) async throws {
         let server = try ServerID(target.server)
-        try await global.withClient(context) { try await act(on: server, $0) }
+        try await global.withClient(context, about: server.name) { try await act(on: server, $0) }
         try context.show(word, server, as: global.output)
     }
 }

@@ -18,7 +18,10 @@ struct MemberMover: Sendable {
     private static let patience = Duration.seconds(10)
 
     /// Why a member can't be moved.
-    static let noFreeNode = "it has a member on each node that could take another"
+    static func noFreeNode(_ name: ClusterName, _ from: NodeName) -> String {
+        "it has a member on each node that could take another (if it can do with one less: flotilla member remove "
+            + "\(name)@\(from) --delete)"
+    }
 
     let client: FlotillaClient
     let name: ClusterName
@@ -86,7 +89,7 @@ struct MemberMover: Sendable {
         if let target = chooseTarget(members.members.map(\.id.node), refusing) { return target }
         let tried =
             refusing.isEmpty ? "" : "; the move to \(refusing.map(\.description).joined(separator: ", ")) has failed"
-        throw FlotillaError(.refused, Self.noFreeNode + tried)
+        throw FlotillaError(.refused, Self.noFreeNode(name, from) + tried)
     }
 
     /// Waits until the open move has ended, whoever has begun it. If the member's own move makes no progress, it is

@@ -33,7 +33,7 @@ extension NodeCommand {
         func execute(_ context: ControlContext) async throws {
             let name = try NodeName(target.node)
             let targets = try GlobalOptions.nodes(to, of: "--to")
-            try await global.withClient(context) { client in
+            try await global.withClient(context, forMembersOn: name) { client in
                 let state = try await client.fleetState()
                 if !state.knows(name) { _ = try state.answer(of: name) }
                 if cancel { return try await reactivate(name, client, context) }
@@ -105,7 +105,7 @@ extension NodeCommand {
                 if move.to != move.from {
                     context.output.line("would move \(move)")
                 } else {
-                    moves.failures.append(MemberMoves.Failure(cluster: move.cluster, reason: MemberMover.noFreeNode))
+                    moves.failures.append(MemberMoves.Failure(cluster: move.cluster, reason: MemberMover.noFreeNode(move.cluster, move.from)))
                 }
             }
             if !moves.failures.isEmpty { try moves.report(context, global.output) }
@@ -124,10 +124,12 @@ extension NodeCommand {
                     "these clusters still name \(name); run the command again: \(naming.joined(separator: " "))")
             }
             guard let node = state.overview(of: name) else {
+                let others = Set(state.silent.compactMap(\.name)).subtracting([name]).sorted().map(\.description)
+                let holders = others.isEmpty ? "it has" : "it and \(others.joined(separator: ", ")) have"
                 throw ControlFailure(
                     ControlFailure.incomplete,
                     "no cluster that can be seen has a member on \(name), but \(name) does not answer, and clusters that only "
-                        + "it has can't be seen. Repeat this when it is back. If it is gone for good: flotilla node forget "
+                        + "\(holders) can't be seen. Repeat this when it is back. If it is gone for good: flotilla node forget "
                         + "\(name) --force")
             }
             let left = node.servers.filter { $0.state != "removed" }

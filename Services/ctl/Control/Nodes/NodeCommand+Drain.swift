@@ -18,7 +18,7 @@ extension NodeCommand {
 
         func execute(_ context: ControlContext) async throws {
             let name = try NodeName(target.node)
-            let (moved, left) = try await global.withClient(context) { try await drain(name, $0) }
+            let (moved, left) = try await global.withClient(context, forMembersOn: name) { try await drain(name, $0) }
             if global.output == .json {
                 try context.json(DrainView(node: name.description, moved: moved, left: left.map(LeftView.init)))
             } else {
@@ -72,7 +72,7 @@ extension NodeCommand {
 
         func execute(_ context: ControlContext) async throws {
             let name = try NodeName(target.node)
-            let transfers = try await global.withClient(context) { client in
+            let transfers = try await global.withClient(context, forMembersOn: name) { client in
                 var state = try await client.fleetState(awaiting: name, for: global.duration)
                 if try state.answer(of: name).willingness == .drained {
                     try await client.markNode(name, asDrained: false)

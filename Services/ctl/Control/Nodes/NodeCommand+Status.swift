@@ -56,7 +56,7 @@ struct NodeStatus: Encodable {
     var willingness: String?
     var members: Int
     var leaders: Int
-    /// Members of clusters that the node does not have.
+    /// Members of clusters that the node does not have, or that are lost, halted or stopped.
     var missing: Int
     var troubled: [Member]
 
@@ -96,7 +96,7 @@ struct NodeStatus: Encodable {
         willingness = overview.map { "\($0.willingness)" }
         members = clusters.count
         leaders = overview?.servers.count { $0.state == "leader" } ?? 0
-        missing = overview == nil ? 0 : clusters.count { $0.servers[name] == nil }
+        missing = overview == nil ? 0 : clusters.count { ["lost", "halted", "stopped"].contains($0.servers[name]?.state ?? "lost") }
         troubled = overview == nil ? [] : clusters.compactMap { Self.trouble(on: name, of: $0) }
     }
 
