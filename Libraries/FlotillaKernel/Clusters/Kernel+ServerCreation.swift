@@ -72,7 +72,7 @@ extension Kernel {
             return FlotillaError(.busy, "node \(identity.name) is still deleting another cluster named \(name)")
         }
         let advice =
-            server.core.leader == nil
+            server.core.leader == nil && server.isEstablished
             ? "; if it was deleted while this node was away, delete what is left of it (flotilla server delete)" : ""
         return FlotillaError(.clusterExists, "node \(identity.name) already has a cluster named \(name)\(advice)")
     }

@@ -11,7 +11,7 @@ final class Peer {
     var address: NodeAddress
     /// `nil` while only a name and an address are known, from the configuration or a request.
     var id: NodeID?
-    /// Whether the node at its address has turned out to belong to another fleet. It counts only while `id` is `nil`.
+    /// Whether a node of another fleet has answered at its address since it last connected.
     var isStranger = false
     /// How often the node was started.
     var incarnation = Incarnation(0)

@@ -47,7 +47,8 @@ struct ShrinkCommand: ControlCommand {
             guard let cluster = clusters.first(where: { $0.servers[server.node]?.state != "lost" }) ?? clusters.first,
                 let chosen = cluster.servers[server.node]
             else { throw FlotillaError(.unknownServer, "node \(server.node) has no running server \(server)") }
-            let survivors = Survivors(chosen: chosen, among: Array(cluster.servers.values))
+            var survivors = Survivors(chosen: chosen, among: Array(cluster.servers.values))
+            survivors.silent = cluster.members.filter { state.overview(of: $0.node) == nil }
             guard survivors.leader != nil, !survivors.areMajority, .now < end else { return survivors }
             // A pause between two questions.
             try await Task.sleep(for: .milliseconds(100))
@@ -62,6 +63,10 @@ struct ShrinkCommand: ControlCommand {
             "\(found.id) is \(found.state), led by \(found.leader?.description ?? "nobody"); its log ends at "
                 + "\(found["last_index"] ?? 0), in term \(found["last_term"] ?? 0), and \(found["commit_index"] ?? 0) is known to "
                 + "be committed. It would be the only one of \(found["members"] ?? 0) members.")
+        if !survivors.silent.isEmpty {
+            let list = survivors.silent.map(\.description).joined(separator: ", ")
+            context.output.line("These members do not answer, and may have more: \(list).")
+        }
         if let objection = survivors.objection {
             context.output.line("Nothing was done, and --yes would be refused: \(objection).")
         } else {
@@ -73,6 +78,8 @@ struct ShrinkCommand: ControlCommand {
 /// The servers of a cluster that answer, and the one that is to be its only member.
 struct Survivors {
     let chosen: NodeOverview.Server
+    /// The members whose nodes do not answer.
+    var silent: [ServerID] = []
     /// Those whose logs are known, in order of their names.
     private let all: [NodeOverview.Server]
 

@@ -25,7 +25,9 @@ extension NodeCommand {
         private static let passes = 3
 
         func validate() throws {
-            _ = try GlobalOptions.nodes(to, of: "--to")
+            if try GlobalOptions.nodes(to, of: "--to")?.map(\.description) == [target.node] {
+                throw ValidationError("--to names only the node that is to leave")
+            }
             try MovePace.check(parallel)
             if cancel, dryRun || to != nil { throw ValidationError("--cancel excludes --to and --dry-run") }
         }
