@@ -46,7 +46,7 @@ import Foundation
 
     /// Gives a host an empty disk, if every cluster can do without the old one. Then waits until the hosts have healed.
     func replaceDisk(of node: SoakNode) async throws {
-        journal.note("fault: kill \(node.name), to erase its disk")
+        try await silence(node)
         try await node.stop()
         var names: Set<String> = []
         for other in stage.nodes where other !== node {
@@ -72,6 +72,21 @@ import Foundation
         for tenant in sums.keys.sorted() {
             try await journal.wait(until: "\(tenant) answers", about: tenant) { try await checkSum(of: tenant) }
         }
+    }
+
+    /// Kills or suspends a host, in turns, and waits until the other two have created a new tenant without it.
+    private func silence(_ node: SoakNode) async throws {
+        let known = Set(try await node.overview().servers.map { "\($0.cluster)" })
+        let isSuspended = journal.successes(of: "create with a silent host").isMultiple(of: 2)
+        journal.note("fault: \(isSuspended ? "suspend" : "kill") \(node.name), before its disk is erased")
+        if isSuspended { node.signal(SIGSTOP) } else { try await node.stop() }
+        try readLines()
+        let old = known.union(sums.keys)
+        try await journal.wait(until: "`create` makes a cluster while \(node.name) is silent", about: "failed") {
+            try readLines()
+            return !old.isSuperset(of: sums.keys)
+        }
+        journal.count("create with a silent host")
     }
 
     private func readLines() throws {
