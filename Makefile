@@ -2,12 +2,12 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help build test test-debug lint format demo cluster bench bench-peers bench-check bench-codecs benchmarks \
+.PHONY: help build test test-debug lint format demo cluster bench bench-peers bench-check bench-codecs bench-create benchmarks \
 	simulate simulate-coverage mutants chaos soak compose-test programs package install clean \
 	test-sources test-build test-suites test-worlds test-pieces test-outside
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs \
-	Benchmarks/Halls
+	Benchmarks/Creation Benchmarks/Halls Benchmarks/ThreeNodes
 SEEDS ?= 1..10000
 # Where `make install` puts things; DESTDIR stands for the root of the system.
 PREFIX ?= /usr/local
@@ -122,6 +122,12 @@ bench-codecs: ## measures a machine with Codable beside the same one with codecs
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
 	swift build -c release $(PIECES) --product codecs
 	.build/pieces/release/codecs $(FLAGS)
+
+bench-create: ## measures `create` on nodes that have 100 and 10,000 clusters (FLAGS="1000": other numbers)
+	ops/need-packages $(LIBRARIES)
+	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
+	swift build -c release $(PIECES) --product creation
+	.build/pieces/release/creation $(FLAGS)
 
 benchmarks: ## measures everything that docs/benchmarks shows, and keeps it there; takes up to an hour
 	ops/need-packages $(LIBRARIES) python3 $(PEERS)

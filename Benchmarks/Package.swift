@@ -31,13 +31,20 @@ let package = Package(
                 .product(name: "NIOCore", package: "swift-nio"),
             ],
             path: "Sources", swiftSettings: swift),
-        .executableTarget(
-            name: "codecs",
+        .target(
+            name: "ThreeNodes",
             dependencies: [
                 "Halls", .product(name: "FlotillaClient", package: "flotilla"),
                 .product(name: "FlotillaNode", package: "flotilla"), .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "Logging", package: "swift-log"),
             ],
+            path: "ThreeNodes", swiftSettings: swift),
+        .executableTarget(
+            name: "codecs",
+            dependencies: ["Halls", "ThreeNodes", .product(name: "FlotillaClient", package: "flotilla")],
             path: "Codecs", swiftSettings: swift),
+        .executableTarget(
+            name: "creation", dependencies: ["Halls", "ThreeNodes", .product(name: "Flotilla", package: "flotilla")],
+            path: "Creation", swiftSettings: swift),
     ]
 )

@@ -2,6 +2,7 @@ import FlotillaClient
 import FlotillaMachine
 import Foundation
 import Halls
+import ThreeNodes
 
 /// codecs [IN-FLIGHT [SECONDS]]: commands a second through three nodes on this machine's disk, for a machine with codecs that are
 /// written by hand and for the same machine with `Codable`. They take turns. Ends with 1 when the second has less than 70 % of

@@ -34,8 +34,9 @@ struct DeletionTests {
         }
     }
 
-    @Test("A cluster that is gone after an unanswered request counts as deleted")
-    func goneAfterwards() async throws {
+    /// Its servers may only be stopped.
+    @Test("After an unanswered request, only a stored end counts as a deletion", arguments: [true, false])
+    func goneAfterwards(isEndStored: Bool) async throws {
         let isAsked = Counted(false)
         try await Bench.with { cluster in
             [
@@ -48,12 +49,15 @@ struct DeletionTests {
                     case .request(.deleteCluster):
                         isAsked.change { $0 = true }
                         return [.close]
+                    case .request(.fleet(.inspectCluster(_, cluster.id))):
+                        return [.respond(.fleet(.servers(ServerPage(servers: [], isDeleted: isEndStored))))]
                     default: return []
                     }
                 }
             ]
         } _: { bench in
-            try await bench.client.deleteCluster(bench.cluster.name)
+            let found = await code { try await bench.client.deleteCluster(bench.cluster.name, timeout: .seconds(2)) }
+            #expect(found == (isEndStored ? nil : .timeout))
             #expect(Self.requests(bench.nodes[0]) == 1)
         }
     }
@@ -77,7 +81,10 @@ struct DeletionTests {
                 }
             ]
         } _: { bench in
-            try await bench.client.deleteCluster(bench.cluster.name)
+            // That the name has another cluster does not show that the first one was deleted.
+            #expect(
+                await code { try await bench.client.deleteCluster(bench.cluster.name, timeout: .seconds(2)) }
+                    == .timeout)
             #expect(Self.requests(bench.nodes[0]) == 1)
         }
     }

@@ -112,13 +112,39 @@ import Testing
         }
     }
 
-    @Test func `an interrupted move goes on, and no cluster loses a member that it had`() async throws {
-        try await PretendedFleet.with(4, ["begun": [1, 2, 3], "four": [1, 2, 3, 4]]) { fleet in
-            fleet.change("begun") { $0.members.append(fleet.nodes[3].name) }
+    /// These nodes record no moves, so nobody knows why a cluster has four members.
+    @Test func `no cluster loses a member because it seems to have one too many`() async throws {
+        try await PretendedFleet.with(4, ["grown": [1, 2, 3], "three": [1, 2, 3]]) { fleet in
+            fleet.change("grown") { $0.members.append(fleet.nodes[3].name) }
             let ran = await fleet.run("node", "decommission", "n3", "--to", "n4")
-            #expect(ran.exitCode == 3 && ran.errors.contains("four: it has a member on each node"), "\(ran)")
-            #expect(fleet.members == ["begun": "n1* n2 n4", "four": "n1* n2 n3 n4"])
-            #expect(!fleet.requests.contains { if case .changeMembers(_, .add, _, _) = $0 { true } else { false } })
+            #expect(ran.exitCode == 3 && ran.errors.contains("grown: it has a member on each node"), "\(ran)")
+            #expect(fleet.members == ["grown": "n1* n2 n3 n4", "three": "n1* n2 n4"])
+            #expect(!ran.output.contains("has no members"))
+        }
+    }
+
+    @Test func `a node that is down is never said to have no members`() async throws {
+        try await PretendedFleet.with(4, ["kv": [1, 2, 3]]) { fleet in
+            await fleet.stop(3)
+            let ran = await fleet.run("node", "decommission", "n3")
+            #expect(ran.exitCode == 5 && ran.output == "moved kv from n3 to n4\n", "\(ran)")
+        }
+    }
+
+    @Test func `a cluster whose member is being replaced is not small`() async throws {
+        try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
+            fleet.change("kv") { $0.states[$0.members[2]] = "promotable" }
+            let ran = await fleet.run("node", "can-stop", "n2", "--ignore-small")
+            #expect(ran.exitCode == 1, "\(ran)")
+        }
+    }
+
+    @Test func `a cluster keeps its members while the zone of one is not known`() async throws {
+        try await PretendedFleet.with(4, zones: ["a", "b", "c", "c"], ["x": [1, 2, 3], "y": [1, 2, 3]]) { fleet in
+            await fleet.stop(3)
+            let ran = await fleet.run("rebalance")
+            #expect(ran.output.hasPrefix("moved 0 members"), "\(ran)")
+            #expect(ran.errors.contains("x keeps its members: the zone of node n3 is not known"))
         }
     }
 
@@ -139,10 +165,13 @@ import Testing
     @Test func `members are spread over zones`() async throws {
         try await PretendedFleet.with(5, zones: ["a", "a", "b", "b", "c"], ["kv": [1, 2, 3]]) { fleet in
             let ran = await fleet.run("cluster", "start", "new")
-            #expect(ran.output == "started new@n4 new@n5 new@n1, leader new@n4\n", "\(ran)")
+            for zone in [["n1", "n2"], ["n3", "n4"], ["n5"]] {
+                #expect(zone.count { ran.output.contains("new@\($0)") } == 1, "\(ran)")
+            }
             #expect(await fleet.run("rebalance").output.contains("moved kv from n1 to n5\n"))
             let many = await fleet.run("cluster", "start", "new", "--size", "6")
-            #expect(many.exitCode == 1 && many.errors.contains("only these answer: n1, n2, n3, n4, n5"), "\(many)")
+            #expect(
+                many.exitCode == 1 && many.errors.contains("only these can take one: n1, n2, n3, n4, n5"), "\(many)")
             #expect(await fleet.run("cluster", "start", "new", "--size", "2", "--members", "n1").exitCode == 2)
         }
     }

@@ -1,4 +1,5 @@
 import FlotillaEmbedded
+import FlotillaMachines
 import FlotillaNode
 import FlotillaWire
 import Testing
@@ -90,6 +91,27 @@ import Testing
         #expect(throws: NameError.self) { try service("a", ["a"]) }
         #expect(throws: NameError.self) { try service("a:1", ["a:1"], id: "a/b") }
         #expect(throws: Never.self) { try service("a:1", ["a:1", "b:1"]) }
+    }
+
+    @Test func `a store takes nothing that is meant for another machine`() async throws {
+        try await Fleet.run(1) { fleet in
+            func service(_ machine: String) throws -> StoreService {
+                try StoreService(
+                    at: fleet.addresses[0], among: fleet.addresses, in: "\(fleet.directory)/own", machine: machine)
+            }
+            let counter = try service("counter")
+            let running = Task { try await counter.run() }
+            try await counter.waitForLeader()
+            await #expect { try await counter.put("greeting", "hello") } throws: {
+                ($0 as? FlotillaError)?.code == .invalidArgument
+            }
+            #expect(try await counter.cluster(of: Counter.self).value() == 0)
+            running.cancel()
+            try await running.value
+            await #expect { try await service("kv").run() } throws: {
+                "\($0)".contains("has the machine counter, and not kv")
+            }
+        }
     }
 
     @Test func `a node that can't run says why`() async throws {

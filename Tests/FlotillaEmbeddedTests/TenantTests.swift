@@ -29,6 +29,41 @@ import Testing
         }
     }
 
+    @Test func `a tenant is created while a host is down, and that host gets its member`() async throws {
+        try await Fleet.run(3) { fleet in
+            try fleet.start(0, 1, 2)
+            for number in 0..<3 { try await fleet[number].waitForLeader() }
+            try await fleet.stop(2)
+            let visits = try await fleet[0].client.create(
+                "late", machine: "counter", of: Counter.self, timeout: .seconds(30))
+            #expect(try await visits.add(1) == 1)
+            try fleet.start(2)
+            try await eventually("the host has a member") {
+                (try? await fleet[2].node.query(visits.name, of: Counter.self) { _, _ in true }) ?? false
+            }
+        }
+    }
+
+    @Test func `hosts get new disks in turn, and each is ready only once it votes`() async throws {
+        try await Fleet.run(3) { fleet in
+            try fleet.start(0, 1, 2)
+            for number in 0..<3 { try await fleet[number].waitForLeader() }
+            try await fleet[0].put("a", "1")
+            for number in 0..<3 {
+                try await fleet.stop(number)
+                try fleet.loseDisk(of: number)
+                try fleet.start(number)
+                try await fleet[number].waitForLeader()
+                let own = try await fleet[number].client.overview(at: try await fleet[number].node.address()).node.id
+                let members = try await fleet[number].keyValue.members().configuration
+                #expect(members.voters.count == 3 && members.voters.contains { $0.nodeID == own })
+            }
+            #expect(try await fleet[2].get("a") == "1")
+            // The three old disks are not silent nodes.
+            _ = try await fleet[1].client.createLocks("locks", timeout: .seconds(30))
+        }
+    }
+
     @Test func `nothing is created before the store is there`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0)

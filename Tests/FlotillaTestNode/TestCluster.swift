@@ -221,6 +221,7 @@ public final class TestLeader<Machine: StateMachine>: Sendable {
                             ])))
             ]
         case .archive: [.respond(.error(FlotillaError(.unsupported, "this node archives nothing")))]
+        case .fleet: [.respond(.error(FlotillaError(.unsupported, "this node knows nothing of its fleet")))]
         case .overview:
             [
                 .respond(

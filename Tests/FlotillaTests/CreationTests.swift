@@ -26,14 +26,14 @@ import Testing
         }
     }
 
-    /// What a node answers to an application that the access file lets write to its own cluster, and nothing else.
+    /// What a node of release 0.2 answers to an application that the access file lets write to its own cluster, and nothing else.
     @Test func `an application that may only write to its cluster takes it`() async throws {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster(on: [node])
         let script = cluster.leads(KeyValue(configuration: MachineConfiguration(cluster: cluster.name)))
         node.follow { received in
             switch received {
-            case .request(.listClusters):
+            case .request(.overview):
                 [.respond(.error(FlotillaError(.forbidden, "client/app may not observe all clusters")))]
             case .request(.startCluster):
                 [.respond(.error(FlotillaError(.forbidden, "client/app may not administer cluster new")))]
@@ -45,39 +45,10 @@ import Testing
         try await kv.put("greeting", "hello")
         #expect(await failure { _ = try await client.createLocks("kv") }?.code == .invalidArgument)
         let new = await failure { _ = try await client.createLocks("new") }
-        #expect(new?.message == "there is no cluster new yet, and client/app may not observe all clusters")
+        #expect(new?.code == .forbidden && new?.message == "client/app may not observe all clusters")
         let named = await failure { _ = try await client.createLocks("new", on: ["n1"]) }
         #expect(named?.message == "client/app may not administer cluster new")
         await client.shutdown()
         await node.stop()
-    }
-
-    // MARK: On which nodes
-
-    private func fleet(_ nodes: Int, silent: [SilentNode] = []) throws -> FlotillaClient.ClusterList {
-        FlotillaClient.ClusterList(
-            clusters: [], nodes: Set(try (1...nodes).map { try NodeName("n\($0)") }), silent: silent)
-    }
-
-    @Test func `all who start a cluster choose the same three nodes, and clusters are spread`() throws {
-        var members: [NodeName: Int] = [:]
-        for number in 0..<100 {
-            let name = try ClusterName("cluster-\(number)")
-            let chosen = try FlotillaClient.members(of: name, in: try fleet(10))
-            #expect(Set(chosen).count == 3)
-            #expect(try FlotillaClient.members(of: name, in: try fleet(10)) == chosen)
-            for node in chosen { members[node, default: 0] += 1 }
-        }
-        #expect(members.count == 10 && members.values.allSatisfy { $0 > 10 }, "\(members)")
-        #expect(try FlotillaClient.members(of: try ClusterName("kv"), in: try fleet(2)).count == 2)
-    }
-
-    @Test func `none is started while a node is silent that may have it`() throws {
-        let silent = SilentNode(
-            name: try NodeName("n9"), address: try NodeAddress("10.0.0.9:7401"), reason: "refused")
-        let refused = #expect(throws: FlotillaError.self) {
-            try FlotillaClient.members(of: try ClusterName("kv"), in: try fleet(3, silent: [silent]))
-        }
-        #expect(refused?.code == .unreachable && refused?.message.contains("n9") ?? false)
     }
 }

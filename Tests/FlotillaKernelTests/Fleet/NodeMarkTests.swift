@@ -22,6 +22,19 @@ import Testing
         return old
     }
 
+    @Test func `a forgotten node that the settings still name is not listed after a restart`() throws {
+        fleet.kill(fleet[4])
+        #expect(fleet.run { !fleet.sees(1, 4) })
+        #expect(fleet.forget(4, at: 1) == .done)
+        fleet.peersOfNodes[fleet[1].id] = [(fleet[4].name, fleet[4].address)]
+        try fleet.restart(1)
+        guard case .nodes(let page)? = fleet.ask(.listNodes(after: nil), at: 1) else {
+            Issue.record("the node has not listed the others")
+            return
+        }
+        #expect(page.nodes.map(\.name.description) == ["n1", "n2", "n3"])
+    }
+
     // MARK: Leaving and empty
 
     @Test(arguments: [NodeMark.leaving, .empty])

@@ -49,6 +49,27 @@ import Testing
         expectApart(stranger, because: "each has a node named n2")
     }
 
+    private func listedPorts() -> [String: UInt16] {
+        guard case .nodes(let page)? = fleet.ask(.listNodes(after: nil), at: 1) else { return [:] }
+        return Dictionary(uniqueKeysWithValues: page.nodes.map { ($0.name.description, $0.address.port) })
+    }
+
+    @Test func `clients are not sent to an address that another fleet has taken`() throws {
+        try giveAddressOfSecond(to: try addUsedNode("n2"))
+        fleet.run(milliseconds: 4_000)
+        #expect(listedPorts() == ["n1": 1, "n2": 0])
+    }
+
+    @Test func `clients are not told of a configured peer that belongs to another fleet`() throws {
+        let stranger = try addUsedNode("x")
+        let namesake = try fleet.addNode("n2", peers: ["x": stranger])
+        #expect(fleet.run { fleet.sees(stranger, namesake) })
+        fleet.peersOfNodes[fleet[1].id] = [(fleet[stranger].name, fleet[stranger].address)]
+        try fleet.restart(1)
+        fleet.run(milliseconds: 4_000)
+        #expect(listedPorts() == ["n1": 1, "n2": 2])
+    }
+
     @Test func `a used node that answers for one of another name is refused`() throws {
         let stranger = try addUsedNode("x")
         try giveAddressOfSecond(to: stranger)

@@ -1,0 +1,97 @@
+import Flotilla
+import Foundation
+import Testing
+
+/// One name is one cluster, whoever starts it and wherever.
+@Suite(.serialized) struct ClusterNameTests {
+    @Test func `a name is started once, in a fleet with room for two clusters`() async throws {
+        try await LocalCluster.with(6) { fleet in
+            for start in ["cluster start a", "cluster start b --size 1"] {
+                try await fleet.must(start)
+                let again = try await fleet.command(start)
+                #expect(again.status == 1 && again.error.contains("cluster_exists"), "\(again.error)")
+            }
+            let free = Set(fleet.nodes.map(\.name)).subtracting(try await fleet.memberNodes(of: "a")).sorted()
+            for members in [free.joined(separator: ","), free[0]] {
+                let named = try await fleet.command("cluster start a --members \(members)")
+                #expect(named.status == 1 && named.error.contains("cluster_exists"), "\(named.error)")
+            }
+            #expect(try await fleet.must("cluster list").split(separator: "\n").count == 2)
+        }
+    }
+
+    @Test func `a namesake from a start beside a silent node is reported, and never hit by mistake`() async throws {
+        try await LocalCluster.with(2) { fleet in
+            try await fleet.must("cluster start c --members n2")
+            try await fleet.must("put precious yes --cluster c")
+            try await fleet["n2"].killed()
+            let second = try await fleet.command("cluster start c --members n1")
+            #expect(second.status == 0 && second.error.contains("did not say whether"), "\(second.error)")
+            let id = try #require(
+                try await fleet.command("cluster list --output json").output.firstMatch(of: /[0-9a-f]{32}/)
+            ).0
+            try await fleet.restart("n2")
+            for node in fleet.nodes { try await node.prints("two clusters have one name") }
+            #expect(try await fleet.command("cluster list").error.contains("2 clusters are named c"))
+            for line in ["member remove c@n2 --delete", "cluster delete c"] {
+                #expect(try await fleet.command(line, at: "n1").error.contains("ambiguous_name"))
+            }
+            #expect(try await fleet.command("member remove c@n2 --delete --id \(id)").status == 1)
+            for action in ["stop", "delete"] {
+                #expect(try await fleet.command("server \(action) c@n2 --id \(id)").error.contains("and not of \(id)"))
+            }
+            #expect(try await fleet.must("get precious --cluster c", at: "n2") == "yes\n")
+            try await fleet.must("--id \(id) cluster delete c")
+            #expect(try await fleet.must("get precious --cluster c") == "yes\n")
+        }
+    }
+
+    @Test func `a node is drained and retired although its cluster has a namesake`() async throws {
+        try await LocalCluster.with(4) { fleet in
+            try await fleet.must("cluster start c --members n4")
+            try await fleet["n4"].killed()
+            try await fleet.must("cluster start c --members n1,n2")
+            try await fleet.restart("n4")
+            for name in ["n1", "n2"] { try await fleet[name].prints("two clusters have one name") }
+            for line in ["node drain n1", "node undrain n1", "node drain n2"] { try await fleet.must(line) }
+            #expect(try await fleet.must("node decommission n2 --to n3").hasPrefix("moved c from n2 to n3"))
+        }
+    }
+
+    @Test func `nobody says that a cluster does not exist while its nodes are down`() async throws {
+        try await LocalCluster.with(3) { fleet in
+            try await fleet.must("cluster start c --members n2,n3")
+            for name in ["n2", "n3"] { try await fleet[name].killed() }
+            #expect(try await fleet.command("cluster delete c", at: "n1").status == 4)
+            let read = try await flotilla(
+                ["get", "key", "--cluster", "c", "--timeout", "1"], endpoints: "127.0.0.1:\(fleet["n1"].port)")
+            #expect(read.status == 4 && read.error.contains("node n3"), "\(read.error)")
+        }
+    }
+
+    @Test func `clusters are created while one node of three is suspended`() async throws {
+        try await LocalCluster.with(3) { fleet in
+            let client = try await fleet.client()
+            _ = try await client.create("old", machine: "counter", of: Counter.self)
+            _ = try await client.nodes()
+            fleet["n1"].signal(SIGSTOP)
+            for name in ["old", "a", "b", "c", "d"] {
+                #expect(try await client.create(name, machine: "counter", of: Counter.self).add() == 1)
+            }
+            fleet["n1"].signal(SIGCONT)
+            #expect(try await fleet.memberNodes(of: "a") == ["n1", "n2", "n3"])
+            await client.shutdown()
+        }
+    }
+
+    @Test func `a cluster whose servers are stopped is listed, and keeps its name`() async throws {
+        try await LocalCluster.with(2) { fleet in
+            try await fleet.must("cluster start c --members n2")
+            try await fleet.must("server stop c@n2")
+            #expect(try await fleet.must("cluster list") == "c\tkv\t-\tc@n2\tstopped\n")
+            #expect(try await fleet.command("cluster start c --members n1").error.contains("cluster_exists"))
+            #expect(try await fleet.command("cluster delete c").error.contains("c@n2 is stopped"))
+            #expect(try await fleet.must("node status n2").contains("1 missing"))
+        }
+    }
+}

@@ -1,0 +1,94 @@
+import FlotillaWire
+import Testing
+
+@testable import FlotillaControl
+
+/// What commands plan from the state of a fleet.
+@Suite struct FleetPlanTests {
+    private func server(
+        _ cluster: String, on node: String, _ state: String, _ values: [String: UInt64] = [:]
+    ) throws
+        -> NodeOverview.Server
+    {
+        let id = ServerID(cluster: try ClusterName(cluster), node: try NodeName(node))
+        return NodeOverview.Server(
+            id: id, uid: ServerUID(high: 1, low: UInt64(truncatingIfNeeded: id.hashValue)),
+            cluster: try ClusterName(cluster),
+            machine: "kv", state: state, leader: nil, note: "", values: values.map { NamedValue($0.key, $0.value) })
+    }
+
+    /// Clusters on n1, n2 and n3, each led by the given node.
+    ///
+    /// - Parameter flags: a value of the overview that is set, for some nodes.
+    private func state(leaders: [String], flags: [String: String]) throws -> FleetState {
+        let names = ["n1", "n2", "n3"]
+        let nodes = try names.enumerated().map { number, name in
+            NodeOverview(
+                node: Hello.Node(
+                    id: NodeID(high: 1, low: UInt64(number)), name: try NodeName(name), incarnation: Incarnation(1),
+                    address: NodeAddress(host: name, port: 1)),
+                values: flags[name].map { [NamedValue($0, 1)] } ?? [], peers: [],
+                servers: try leaders.enumerated().map {
+                    try server("c\($0)", on: name, $1 == name ? "leader" : "follower")
+                })
+        }
+        let clusters = try leaders.indices.map { number in
+            let name = try ClusterName("c\(number)")
+            return ClusterPage.Cluster(
+                id: ClusterID(high: 1, low: UInt64(number)), name: name, machine: "kv", leader: nil,
+                members: nodes.map { ServerID(cluster: name, node: $0.node.name) })
+        }
+        return FleetState(nodes: nodes, clusters: clusters)
+    }
+
+    private func targets(_ plan: LeaderPlan) -> [String] { plan.moves.map(\.to.description).sorted() }
+
+    @Test func `leaders go to a last resort only if no other node can, and never to a drained node`() throws {
+        let n1 = try NodeName("n1")
+        func plan(_ flags: [String: String]) throws -> LeaderPlan {
+            LeaderPlan(away: n1, in: try state(leaders: ["n1", "n1"], flags: flags))
+        }
+        #expect(targets(try plan([:])) == ["n2", "n3"])
+        #expect(targets(try plan(["n2": "drained"])) == ["n3", "n3"])
+        #expect(targets(try plan(["n3": "leads_as_last_resort"])) == ["n2", "n2"])
+        #expect(targets(try plan(["n2": "drained", "n3": "leads_as_last_resort"])) == ["n3", "n3"])
+        let stuck = try plan(["n2": "drained", "n3": "drained"])
+        #expect(stuck.moves.isEmpty && stuck.stuck.count == 2)
+    }
+
+    @Test(arguments: ["drained", "leads_as_last_resort"])
+    func `leaders are spread over the willing nodes only`(flag: String) throws {
+        let plan = LeaderPlan(evenlyIn: try state(leaders: ["n1", "n1", "n1", "n3"], flags: ["n3": flag]))
+        #expect(targets(plan) == ["n2", "n2"])
+        #expect(plan.moves.contains { $0.from.description == "n3" })
+    }
+
+    // MARK: Survivors
+
+    private func survivor(
+        _ node: String, _ state: String = "preCandidate", term: UInt64, index: UInt64
+    ) throws
+        -> NodeOverview.Server
+    {
+        try server("c", on: node, state, ["last_term": term, "last_index": index, "voters": 5])
+    }
+
+    @Test func `the survivor with the later term is the better one, though its log is shorter`() throws {
+        let (deposed, later) = (try survivor("n1", term: 1, index: 13_318), try survivor("n2", term: 2, index: 9_226))
+        #expect(
+            Survivors(chosen: deposed, among: [deposed, later]).objection?.hasPrefix("c@n2 has the later log") == true)
+        #expect(Survivors(chosen: later, among: [deposed, later]).objection == nil)
+    }
+
+    @Test func `a cluster that can go on is not shrunk`() throws {
+        let all = try ["n1", "n2", "n3"].map {
+            try survivor($0, $0 == "n3" ? "stopped" : "follower", term: 1, index: 5)
+        }
+        #expect(Survivors(chosen: all[0], among: all).objection?.hasPrefix("a majority answers") == true)
+        let leader = try survivor("n4", "leader", term: 1, index: 5)
+        #expect(Survivors(chosen: all[0], among: [all[0], leader]).objection == "c@n4 leads the cluster")
+        #expect(
+            Survivors(chosen: all[0], among: [all[0], all[1], try survivor("n5", "lost", term: 0, index: 0)]).objection
+                == nil)
+    }
+}
