@@ -36,7 +36,9 @@ extension FlotillaClient {
     }
 
     /// A cluster whose calls have spans and timings.
-    package func observedCluster<Machine: StateMachine>(_ name: ClusterName, running machine: String?) -> ClusterClient<Machine> {
+    package func observedCluster<Machine: StateMachine>(
+        _ name: ClusterName, running machine: String?
+    ) -> ClusterClient<Machine> {
         var cluster = cluster(name, running: machine, of: Machine.self)
         cluster.observer = companion("telemetry") { Telemetry() }.observer()
         return cluster

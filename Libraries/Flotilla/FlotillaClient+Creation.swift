@@ -50,9 +50,11 @@ extension FlotillaClient {
         _ name: ClusterName, _ machine: String, on nodes: [String], _ timeout: Duration?
     ) async throws {
         let found = try await findOrStartCluster(
-            name, machine: machine, on: try nodes.map { try NodeName($0) }, size: Self.membersByDefault, timeout: timeout)
+            name, machine: machine, on: try nodes.map { try NodeName($0) }, size: Self.membersByDefault,
+            timeout: timeout)
         guard found == machine else {
-            throw FlotillaError(.invalidArgument, "there is a cluster \(name) already, with the state machine '\(found)'")
+            throw FlotillaError(
+                .invalidArgument, "there is a cluster \(name) already, with the state machine '\(found)'")
         }
     }
 }

@@ -190,7 +190,9 @@ struct StoreFounder: Sendable {
         if let namesake {
             try await checkThatGone(namesake)
             // The leaders of the store and of all other clusters replace their members then.
-            do { try await client.rebuildNode(here.name) } catch let error as FlotillaError where error.code == .invalidArgument {
+            do { try await client.rebuildNode(here.name) } catch let error as FlotillaError
+                where error.code == .invalidArgument
+            {
                 return "the other nodes have not met this one yet: \(error.message)"
             }
             return "its other members replace \(namesake.id), whose data is on another disk than this node's"

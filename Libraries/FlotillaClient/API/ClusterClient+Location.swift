@@ -50,7 +50,9 @@ extension ClusterClient {
 
     /// The answer with the latest term. Answers that name a leader take precedence.
     private func best(of answers: [LocationAnswer]) async throws(FlotillaError) -> Located? {
-        let found = answers.compactMap { answer in (try? answer.result.get()).map { (address: answer.address, located: $0) } }
+        let found = answers.compactMap { answer in
+            (try? answer.result.get()).map { (address: answer.address, located: $0) }
+        }
         let meant: [Located] = try await client.onLoop { [name] core, complete in
             complete(Result { () throws(FlotillaError) in try core.choose(among: found, of: core.cluster(name)) })
         }
@@ -85,7 +87,8 @@ extension ClusterClient {
         return await withTaskGroup(of: LocationAnswer.self) { group in
             for (address, node) in nodes {
                 group.addTask {
-                    LocationAnswer(node: node.name, address: address, result: await locate(request, at: address, deadline))
+                    LocationAnswer(
+                        node: node.name, address: address, result: await locate(request, at: address, deadline))
                 }
             }
             var answers: [LocationAnswer] = []

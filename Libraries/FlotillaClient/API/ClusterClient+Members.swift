@@ -106,7 +106,9 @@ extension ClusterClient {
     ///   if the node is leaving; `unsupported` while the cluster's format level records no moves. The change may still be
     ///   committed: `outcomeUnknown`.
     @discardableResult
-    public func moveMember(_ member: ServerUID, to node: NodeName, timeout: Duration? = nil) async throws -> MemberChanged {
+    public func moveMember(
+        _ member: ServerUID, to node: NodeName, timeout: Duration? = nil
+    ) async throws -> MemberChanged {
         let deadline = client.deadline(timeout)
         // A leader of an earlier release would take the request for a broken frame.
         guard try await members(timeout: timeout).configuration.formatLevel >= .moves else {

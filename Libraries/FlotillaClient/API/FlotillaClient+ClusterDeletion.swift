@@ -28,7 +28,9 @@ extension FlotillaClient {
             while try await !tryToDelete(&attempt) { try await pause(before: attempt.deadline) }
         } catch let error as FlotillaError where error.code == .unknownCluster {
             if let refusal = await refusalOfIdleCluster(name, attempt.deadline) { throw refusal }
-            let isHidden = try await onLoop { core, complete in complete(.success(core.mayBeOnSilentNodes(core.cluster(name)))) }
+            let isHidden = try await onLoop { core, complete in
+                complete(.success(core.mayBeOnSilentNodes(core.cluster(name))))
+            }
             guard isHidden else { throw error }
             throw FlotillaError(.unreachable, "nobody knows whether there is a cluster \(name): \(error.message)")
         }

@@ -49,7 +49,9 @@ extension FlotillaClient {
         /// What the nodes that have answered have of a cluster in the list.
         public func presence(of cluster: ClusterID) -> Presence {
             let states = Set(servers[cluster, default: []].map(\.state))
-            if listedByOlderNodes.contains(cluster) || !states.isSubset(of: [.stopped, .removed, .lost]) { return .running }
+            if listedByOlderNodes.contains(cluster) || !states.isSubset(of: [.stopped, .removed, .lost]) {
+                return .running
+            }
             return states.contains(.stopped) ? .stopped : states.contains(.removed) ? .removed : .lost
         }
     }

@@ -60,7 +60,8 @@ extension FlotillaClient {
                 return machine
             } catch let error as FlotillaError {
                 // Somebody else may be starting it at the same time.
-                guard [.clusterExists, .clusterNotFormed, .deleted].contains(error.code), hasTime(until: deadline) else {
+                guard [.clusterExists, .clusterNotFormed, .deleted].contains(error.code), hasTime(until: deadline)
+                else {
                     throw error
                 }
             }
@@ -75,7 +76,8 @@ extension FlotillaClient {
     /// nodes are silent.
     ///
     /// - Parameter size: `nil` if the caller names the nodes, and only wants to know which are up.
-    private func settledSearch(for name: ClusterName, size: Int?, _ deadline: NIODeadline) async throws -> ClusterSearch {
+    private func settledSearch(for name: ClusterName, size: Int?, _ deadline: NIODeadline) async throws -> ClusterSearch
+    {
         while true {
             let search = try await search(for: name, size: size, deadline)
             if let holder = search.holder {
@@ -117,7 +119,9 @@ extension FlotillaClient {
     }
 
     /// Chooses among the nodes that answer, in a fleet that keeps no roster.
-    private func proposeOlderNodes(for name: ClusterName, size: Int, _ deadline: NIODeadline) async throws -> ClusterSearch {
+    private func proposeOlderNodes(
+        for name: ClusterName, size: Int, _ deadline: NIODeadline
+    ) async throws -> ClusterSearch {
         let (nodes, silent) = try await overviews(timeout: timeLeft(until: deadline) / 2)
         if nodes.isEmpty, let first = silent.first {
             // It may be forbidden.
@@ -144,7 +148,8 @@ extension ClusterSearch {
 extension ServerSummary {
     /// The error for a new cluster of this server's name.
     fileprivate var nameIsTaken: FlotillaError {
-        let advice = state == .lost ? "; it is lost: restore the cluster, or delete it (flotilla server delete \(id))" : ""
+        let advice =
+            state == .lost ? "; it is lost: restore the cluster, or delete it (flotilla server delete \(id))" : ""
         return FlotillaError(.clusterExists, "node \(node) already has a cluster named \(name)\(advice)")
     }
 }

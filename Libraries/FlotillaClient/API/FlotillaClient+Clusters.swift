@@ -43,7 +43,8 @@ extension FlotillaClient {
         }
         var generator = SystemRandomNumberGenerator()
         var request = ClientRequest.StartCluster(
-            cluster: cluster ?? .random(using: &generator), name: name, machine: machine, machineConfiguration: settings,
+            cluster: cluster ?? .random(using: &generator), name: name, machine: machine,
+            machineConfiguration: settings,
             nodes: nodes, timeoutMilliseconds: 0)
         request.mode = mode
         let able = nodes.filter(up.contains)

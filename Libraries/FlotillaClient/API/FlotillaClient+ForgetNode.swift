@@ -48,7 +48,8 @@ extension FlotillaClient {
                     : "Start it and run 'flotilla node decommission \(name)'. If it is gone for good, add --force"
                 throw FlotillaError(
                     .refused,
-                    "node \(name) has not shown that it is empty, and may have clusters that no answering node knows. " + advice)
+                    "node \(name) has not shown that it is empty, and may have clusters that no answering node knows. "
+                        + advice)
             }
             for address in addresses {
                 let request = ClientRequest.forgetNode(

@@ -13,7 +13,8 @@ extension FlotillaClient {
         let fleet = try await wholeFleet(deadline)
         let answers = await askEach(fleet.connected) { try await self.overview(at: $0, deadline) }
         return (
-            answers.compactMap(\.value).sorted { $0.node.name < $1.node.name }, fleet.silent + answers.compactMap(\.silence)
+            answers.compactMap(\.value).sorted { $0.node.name < $1.node.name },
+            fleet.silent + answers.compactMap(\.silence)
         )
     }
 }

@@ -24,7 +24,8 @@ extension FlotillaClient {
             } catch {
                 guard [.unknownCluster, .unreachable, .timeout].contains(error.code) else { throw error }
                 guard deadline > .now() else {
-                    throw FlotillaError(.busy, "no cluster is created before this node has store \(store): \(error.message)")
+                    throw FlotillaError(
+                        .busy, "no cluster is created before this node has store \(store): \(error.message)")
                 }
             }
             try await pause(before: deadline)

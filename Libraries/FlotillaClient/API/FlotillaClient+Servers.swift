@@ -190,14 +190,18 @@ extension FlotillaClient {
     }
 
     /// The server that a node has of the cluster in `clusterIDs`; `nil` if the name must be enough.
-    private func chosenServer(_ server: ServerID, at address: NodeAddress, _ deadline: NIODeadline) async throws -> ServerUID? {
+    private func chosenServer(
+        _ server: ServerID, at address: NodeAddress, _ deadline: NIODeadline
+    ) async throws -> ServerUID? {
         let name = try ClusterName(server.name)
         guard let meant = configuration.clusterIDs[name],
-            let found = try await inspect(name, at: address, of: server.node, deadline)?.servers, let first = found.first
+            let found = try await inspect(name, at: address, of: server.node, deadline)?.servers,
+            let first = found.first
         else { return nil }
         let own = found.filter { $0.cluster == meant }
         guard let chosen = own.first(where: { $0.state != .lost }) ?? own.first else {
-            throw FlotillaError(.unknownServer, "\(server) is a server of cluster \(first.cluster), and not of \(meant)")
+            throw FlotillaError(
+                .unknownServer, "\(server) is a server of cluster \(first.cluster), and not of \(meant)")
         }
         return chosen.uid
     }

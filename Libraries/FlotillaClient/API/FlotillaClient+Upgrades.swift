@@ -42,7 +42,10 @@ extension FlotillaClient {
     private func upgradeStatus(_ deadline: NIODeadline) async throws -> UpgradeStatus {
         let (connected, missing) = try await wholeFleet(deadline)
         let answers = await askEach(connected) { address in
-            (versions: try await self.versions(at: address, deadline), clusters: try await self.clusters(at: address, deadline))
+            (
+                versions: try await self.versions(at: address, deadline),
+                clusters: try await self.clusters(at: address, deadline)
+            )
         }
         var nodes: [UpgradeStatus.Node] = []
         var clusters: [ClusterID: ClusterPage.Cluster] = [:]
@@ -55,7 +58,8 @@ extension FlotillaClient {
             }
         }
         if nodes.isEmpty, let first = answers.first { _ = try first.result.get() }
-        return UpgradeStatus(nodes: nodes, clusters: Array(clusters.values), silent: missing + answers.compactMap(\.silence))
+        return UpgradeStatus(
+            nodes: nodes, clusters: Array(clusters.values), silent: missing + answers.compactMap(\.silence))
     }
 
     /// The versions that a node can run; `nil` from a node of the first release.

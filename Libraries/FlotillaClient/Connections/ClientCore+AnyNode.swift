@@ -34,7 +34,8 @@ extension ClientCore {
     ///
     /// - Parameter complete: gets the first answer, or the last error if no node has one.
     func sendToAnyNode(
-        _ request: ClientRequest, deadline: NIODeadline, complete: @escaping (Result<ClientResponse, FlotillaError>) -> Void
+        _ request: ClientRequest, deadline: NIODeadline,
+        complete: @escaping (Result<ClientResponse, FlotillaError>) -> Void
     ) {
         let nodes = connectedNodes.map(\.address)
         guard !nodes.isEmpty else { return complete(.failure(FlotillaError(.unreachable, "no node is connected"))) }

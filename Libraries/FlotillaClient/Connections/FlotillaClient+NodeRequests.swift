@@ -93,7 +93,9 @@ extension FlotillaClient {
                 }.fleet()
             } catch {
                 if error.code == .unsupported { return nil }
-                guard error.code == .unreachable || error.code == .outcomeUnknown, deadline > .now() else { throw error }
+                guard error.code == .unreachable || error.code == .outcomeUnknown, deadline > .now() else {
+                    throw error
+                }
             }
             try await pause(before: deadline)
         }
@@ -115,7 +117,8 @@ extension FlotillaClient {
     ///
     /// - Returns: what came of it, in the order of the nodes.
     func askEach<Value: Sendable>(
-        _ nodes: [(address: NodeAddress, node: Hello.Node)], _ ask: @escaping @Sendable (NodeAddress) async throws -> Value
+        _ nodes: [(address: NodeAddress, node: Hello.Node)],
+        _ ask: @escaping @Sendable (NodeAddress) async throws -> Value
     ) async -> [NodeAnswer<Value>] {
         await withTaskGroup(of: (Int, NodeAnswer<Value>).self) { group in
             for (place, (address, node)) in nodes.enumerated() {

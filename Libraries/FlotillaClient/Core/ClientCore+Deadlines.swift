@@ -88,7 +88,9 @@ extension ClientCore {
             if cluster.located == nil, !cluster.addressesWithoutMember.isEmpty, !cluster.hasMemberWithoutLeader {
                 // If all endpoints that can be reached say that they host no member, that is the answer. Nodes that did not
                 // reply are named.
-                let isUnknown = !mayBeOnSilentNodes(cluster) && endpoints.allSatisfy { cluster.addressesWithoutMember.contains($0) || isOutOfReach($0) }
+                let isUnknown =
+                    !mayBeOnSilentNodes(cluster)
+                    && endpoints.allSatisfy { cluster.addressesWithoutMember.contains($0) || isOutOfReach($0) }
                 return FlotillaError(isUnknown ? .unknownCluster : .noLeader, noMemberMessage(cluster))
             }
             let silent = silentNodes.isEmpty ? "" : "; \(silentNodes.map(\.description).joined(separator: "; "))"

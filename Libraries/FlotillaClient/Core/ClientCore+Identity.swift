@@ -44,7 +44,9 @@ extension ClientCore {
     ) throws(FlotillaError) -> [Located] {
         func all(_ id: ClusterID) -> [Located] { answers.map(\.located).filter { $0.cluster == id } }
         if let wanted = configuration.clusterIDs[cluster.name] { return all(wanted) }
-        if let known = cluster.located?.cluster, all(known).contains(where: { $0.configuration.member($0.local) != nil }) {
+        if let known = cluster.located?.cluster,
+            all(known).contains(where: { $0.configuration.member($0.local) != nil })
+        {
             return all(known)
         }
         let led = answers.filter { $0.located.leader != nil }

@@ -51,7 +51,8 @@ extension ClusterClient {
             core.waitForLeader(of: name, deadline: deadline, complete: complete)
         }
         let settings = client.configuration
-        guard !located.namesakes.isEmpty, settings.clusterIDs[name] == nil, settings.ownStore != name, settings.home == nil
+        guard !located.namesakes.isEmpty, settings.clusterIDs[name] == nil, settings.ownStore != name,
+            settings.home == nil
         else { return located }
         // The next call asks the nodes again: the others may be deleted by then.
         if let leader = located.leader { forget(leader, hint: nil) }

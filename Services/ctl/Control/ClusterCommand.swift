@@ -102,7 +102,8 @@ struct ClusterCommand: ParsableCommand {
             if !late.isEmpty { context.errors.line("flotilla: not started yet, the others will do it: \(late)") }
             let silent = Set(started.flatMap(\.silent)).sorted().map(\.description).joined(separator: " ")
             guard !silent.isEmpty else { return }
-            context.errors.line("flotilla: these nodes did not say whether they have a cluster of the same name: \(silent)")
+            context.errors.line(
+                "flotilla: these nodes did not say whether they have a cluster of the same name: \(silent)")
         }
     }
 
@@ -126,7 +127,8 @@ struct ClusterCommand: ParsableCommand {
                     let members = cluster.members.map(\.description).joined(separator: ",")
                     let presence = list.presence(of: cluster.id)
                     let note = presence == .running ? "" : "\t\(presence)"
-                    context.output.line("\(cluster.name)\t\(cluster.machine)\t\(cluster.leader.text)\t\(members)\(note)")
+                    context.output.line(
+                        "\(cluster.name)\t\(cluster.machine)\t\(cluster.leader.text)\t\(members)\(note)")
                 }
             }
             noteDuplicates(in: list, context)
@@ -141,10 +143,12 @@ struct ClusterCommand: ParsableCommand {
 
         private func noteDuplicates(in list: FlotillaClient.ClusterList, _ context: ControlContext) {
             let living = list.clusters.filter { [.running, .stopped].contains(list.presence(of: $0.id)) }
-            for (name, all) in Dictionary(grouping: living, by: \.name).sorted(by: { $0.key < $1.key }) where all.count > 1 {
+            for (name, all) in Dictionary(grouping: living, by: \.name).sorted(by: { $0.key < $1.key })
+            where all.count > 1 {
                 let each = all.map { "\($0.id) on \($0.members.map(\.node.description).joined(separator: ","))" }
                 context.errors.line(
-                    "flotilla: \(all.count) clusters are named \(name); choose one with --id: \(each.joined(separator: "; "))")
+                    "flotilla: \(all.count) clusters are named \(name); choose one with --id: \(each.joined(separator: "; "))"
+                )
             }
         }
     }

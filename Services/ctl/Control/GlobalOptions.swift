@@ -38,7 +38,8 @@ struct GlobalOptions: ParsableArguments {
 
     @Option(
         name: .customLong("id"),
-        help: ArgumentHelp("The cluster's identity, where several have its name (see 'cluster list').", valueName: "id"))
+        help: ArgumentHelp("The cluster's identity, where several have its name (see 'cluster list').", valueName: "id")
+    )
     var givenID: String?
 
     func validate() throws {

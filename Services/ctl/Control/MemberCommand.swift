@@ -28,7 +28,8 @@ struct MemberCommand: ParsableCommand {
             for member in view.members {
                 let mark = member.id == view.leader ? "leader" : member.up == false ? "down" : "follower"
                 let move = member.replaces.map { "\treplaces \($0)" } ?? ""
-                context.output.line("\(member.id)\t\(member.role)\t\(mark)\t\(member.matched)\t\(member.address)\(move)")
+                context.output.line(
+                    "\(member.id)\t\(member.role)\t\(mark)\t\(member.matched)\t\(member.address)\(move)")
             }
         }
     }

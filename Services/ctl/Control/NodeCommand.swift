@@ -6,7 +6,8 @@ struct NodeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "node", abstract: "Shows, drains and retires whole nodes.",
         subcommands: [
-            Status.self, CanStop.self, Drain.self, Undrain.self, Decommission.self, Forget.self, Rebuild.self, Meet.self,
+            Status.self, CanStop.self, Drain.self, Undrain.self, Decommission.self, Forget.self, Rebuild.self,
+            Meet.self,
         ])
 
     /// The node that a command is about.
@@ -29,7 +30,10 @@ struct NodeCommand: ParsableCommand {
                 """)
 
         @Argument(help: ArgumentHelp("The node.", valueName: "n1")) var node: String
-        @Flag(help: "Forget it although it has not shown that it is empty. Clusters that no answering node has lose their member there.")
+        @Flag(
+            help:
+                "Forget it although it has not shown that it is empty. Clusters that no answering node has lose their member there."
+        )
         var force = false
         @OptionGroup var global: GlobalOptions
 

@@ -68,7 +68,6 @@ struct ServerCommand: ParsableCommand {
         @OptionGroup var target: Target
         @OptionGroup var global: GlobalOptions
 
-
         func execute(_ context: ControlContext) async throws {
             let server = try ServerID(target.server)
             let (before, after) = try await global.withClient(context, about: server.name) { client in
@@ -84,7 +83,8 @@ struct ServerCommand: ParsableCommand {
             let left = after?.filter { found in before?.contains { $0.uid == found.uid } ?? false } ?? []
             if left.count == before?.count { context.errors.line("flotilla: there was no such server") }
             for found in left {
-                context.errors.line("flotilla: node \(server.node) still has a server of that name, of cluster \(found.cluster)")
+                context.errors.line(
+                    "flotilla: node \(server.node) still has a server of that name, of cluster \(found.cluster)")
             }
         }
     }

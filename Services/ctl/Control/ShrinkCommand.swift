@@ -31,7 +31,8 @@ struct ShrinkCommand: ControlCommand {
             let survivors = try await survivors(server, client)
             guard yes else { return explain(survivors, context) }
             if let objection = survivors.objection {
-                throw ControlFailure(ControlFailure.refused, "nothing was done: \(objection). To shrink anyway, add --force")
+                throw ControlFailure(
+                    ControlFailure.refused, "nothing was done: \(objection). To shrink anyway, add --force")
             }
             try await client.shrinkCluster(to: server, uid: survivors.chosen.uid)
         }
@@ -43,7 +44,9 @@ struct ShrinkCommand: ControlCommand {
         while true {
             let state = try await client.fleetState()
             _ = try state.answer(of: server.node)
-            let clusters = state.clusters.filter { $0.servers[server.node]?.id == server && $0.id == global.id ?? $0.id }
+            let clusters = state.clusters.filter {
+                $0.servers[server.node]?.id == server && $0.id == global.id ?? $0.id
+            }
             guard let cluster = clusters.first(where: { $0.servers[server.node]?.state != "lost" }) ?? clusters.first,
                 let chosen = cluster.servers[server.node]
             else { throw FlotillaError(.unknownServer, "node \(server.node) has no running server \(server)") }
@@ -110,7 +113,8 @@ struct Survivors {
         if chosen["voters"] == 1, chosen.state == "leader" { return nil }
         if let leader { return "\(leader.id) leads the cluster" }
         if areMajority, best["voters"] ?? 0 > 1 {
-            return "a majority answers, and can elect a leader: " + all.map { "\($0.id) (\($0.state))" }.joined(separator: ", ")
+            return "a majority answers, and can elect a leader: "
+                + all.map { "\($0.id) (\($0.state))" }.joined(separator: ", ")
         }
         guard best.uid != chosen.uid else { return nil }
         let (term, index) = Self.end(of: best)

@@ -11,7 +11,8 @@ enum MetricHelp {
         "stopped_servers": "Servers of the node that were stopped.",
         "lost_servers": "Servers of the node whose files were found damaged.",
         "duplicate_names": "Names of the node's clusters that another cluster has too.",
-        "format_level": "What entries and snapshots may contain. Earlier releases refuse a data directory above level 0.",
+        "format_level":
+            "What entries and snapshots may contain. Earlier releases refuse a data directory above level 0.",
         "drained": "1 while the node is drained and gets no leaders.",
         "leads_as_last_resort": "1 if the node leads only where no other can.",
         "intended_voters": "Voters of the server's cluster once its learners are promoted and its move has ended.",

@@ -70,7 +70,9 @@ struct FleetState: Sendable {
     func zone(of name: NodeName) -> String? { overview(of: name)?.zone ?? row(of: name)?.zone }
 
     /// How willing each node that has answered is to lead.
-    var willingness: [NodeName: Willingness] { Dictionary(nodes.map { ($0.node.name, $0.willingness) }, uniquingKeysWith: max) }
+    var willingness: [NodeName: Willingness] {
+        Dictionary(nodes.map { ($0.node.name, $0.willingness) }, uniquingKeysWith: max)
+    }
 
     /// Chooses among the active nodes that have answered, by the members that they have.
     ///
@@ -81,7 +83,8 @@ struct FleetState: Sendable {
         let zones = Set(members + answered).compactMap { name in zone(of: name).map { (name, $0) } }
         return Placement(
             on: answered.filter { wanted?.contains($0) ?? true && mark(of: $0) == .active },
-            zones: Dictionary(uniqueKeysWithValues: zones), counts: Dictionary(members.map { ($0, 1) }, uniquingKeysWith: +))
+            zones: Dictionary(uniqueKeysWithValues: zones),
+            counts: Dictionary(members.map { ($0, 1) }, uniquingKeysWith: +))
     }
 
     /// Throws unless each of these nodes has answered and may get members.

@@ -19,7 +19,8 @@ struct MemberMoves {
     ///   - state: tells which nodes are up.
     ///   - alternatives: chooses another node if the planned one has got a member since, or is leaving; `nil` to fail then.
     mutating func make(
-        _ moves: [MemberMove], atOnce: Int, or alternatives: Placement? = nil, _ client: FlotillaClient, _ state: FleetState,
+        _ moves: [MemberMove], atOnce: Int, or alternatives: Placement? = nil, _ client: FlotillaClient,
+        _ state: FleetState,
         _ context: ControlContext, _ output: OutputFormat
     ) async throws {
         let up = Set(state.nodes.map(\.node.name))
@@ -27,7 +28,9 @@ struct MemberMoves {
         let results = try await inParallel(clusters, atOnce: atOnce) { moves -> ([MemberMove], Failure?) in
             var done: [MemberMove] = []
             for move in moves {
-                let mover = MemberMover(client: client, name: move.cluster, from: move.from, isSourceUp: up.contains(move.from)) {
+                let mover = MemberMover(
+                    client: client, name: move.cluster, from: move.from, isSourceUp: up.contains(move.from)
+                ) {
                     members, refusing in
                     guard (members + refusing).contains(move.to) else { return move.to }
                     var placement = alternatives?.without(refusing)

@@ -48,7 +48,8 @@ extension NodeCommand {
                 let (moves, last) = try await moveAll(from: name, to: targets, state, client, context)
                 try moves.report(context, global.output)
                 do { try await confirm(name, last, client, context) } catch let error as FlotillaError {
-                    throw ControlFailure(error).following("the members of \(name) are moved, but it is not marked as empty")
+                    throw ControlFailure(error).following(
+                        "the members of \(name) are moved, but it is not marked as empty")
                 }
             }
         }
@@ -96,7 +97,9 @@ extension NodeCommand {
             return state.clusters.filter { $0.hasMemberServer && ($0.hasMember(on: name) || $0.servers[name] != nil) }
                 .map { cluster in
                     let nodes = cluster.members.map(\.node)
-                    let next = cluster.hasMember(on: name) ? placement.place(cluster.name, besides: nodes, insteadOf: name) : nil
+                    let next =
+                        cluster.hasMember(on: name)
+                        ? placement.place(cluster.name, besides: nodes, insteadOf: name) : nil
                     return MemberMove(cluster: cluster.name, from: name, to: next ?? name)
                 }
         }
@@ -107,7 +110,9 @@ extension NodeCommand {
                 if move.to != move.from {
                     context.output.line("would move \(move)")
                 } else {
-                    moves.failures.append(MemberMoves.Failure(cluster: move.cluster, reason: MemberMover.noFreeNode(move.cluster, move.from)))
+                    moves.failures.append(
+                        MemberMoves.Failure(
+                            cluster: move.cluster, reason: MemberMover.noFreeNode(move.cluster, move.from)))
                 }
             }
             if !moves.failures.isEmpty { try moves.report(context, global.output) }
@@ -146,7 +151,8 @@ extension NodeCommand {
             let isMarked = try await client.markNodeAsEmpty(name)
             guard global.output == .text else { return }
             let force = isMarked || state.roster == nil ? "" : " --force"
-            context.output.line("\(name) has no members; stop it for good, then run: flotilla node forget \(name)\(force)")
+            context.output.line(
+                "\(name) has no members; stop it for good, then run: flotilla node forget \(name)\(force)")
         }
     }
 }

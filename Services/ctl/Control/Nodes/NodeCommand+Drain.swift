@@ -48,7 +48,8 @@ extension NodeCommand {
                 }
                 let plan = LeaderPlan(away: name, in: state)
                 let stuck = plan.stuck.map {
-                    LeaderTransfers.Failure(cluster: $0, reason: "no other member can lead it now, or its node is drained")
+                    LeaderTransfers.Failure(
+                        cluster: $0, reason: "no other member can lead it now, or its node is drained")
                 }
                 if plan.moves.isEmpty { return (moved, stuck) }
                 let transfers = try await client.transfer(plan.moves)

@@ -21,7 +21,9 @@ extension NodeCommand {
         private func otherNode() throws -> (name: NodeName, address: NodeAddress) {
             let parts = other.split(separator: "=", maxSplits: 1).map(String.init)
             guard parts.count == 2 else { throw ValidationError("'\(other)' is not name=host:port") }
-            do { return (try NodeName(parts[0]), try NodeAddress(parts[1])) } catch { throw ValidationError("\(error)") }
+            do { return (try NodeName(parts[0]), try NodeAddress(parts[1])) } catch {
+                throw ValidationError("\(error)")
+            }
         }
 
         func execute(_ context: ControlContext) async throws {

@@ -65,10 +65,11 @@ struct NodeStatus: Encodable {
 
     var line: String {
         let notes = [mark == "active" ? nil : mark, willingness == "willing" ? nil : willingness].compactMap { $0 }
-        return ([
-            name, up ? "up" : "down", zone ?? "-", "\(members.counted("member"))", "\(leaders.counted("leader"))",
-            "\(missing) missing", "\(troubled.count { $0.behind ?? 0 > 0 }) behind", address ?? "-",
-        ] + notes).joined(separator: "\t")
+        return
+            ([
+                name, up ? "up" : "down", zone ?? "-", "\(members.counted("member"))", "\(leaders.counted("leader"))",
+                "\(missing) missing", "\(troubled.count { $0.behind ?? 0 > 0 }) behind", address ?? "-",
+            ] + notes).joined(separator: "\t")
     }
 
     /// The nodes that have answered, that have not, and that only clusters still name.
@@ -79,7 +80,8 @@ struct NodeStatus: Encodable {
         let names = Set(state.nodes.map(\.node.name)).union(state.silent.compactMap(\.name)).union(named)
         var clusters: [NodeName: [FleetState.Cluster]] = [:]
         for cluster in state.clusters {
-            for member in cluster.members where cluster.hasMemberServer || cluster.servers[member.node]?.state == "lost" {
+            for member in cluster.members where cluster.hasMemberServer || cluster.servers[member.node]?.state == "lost"
+            {
                 clusters[member.node, default: []].append(cluster)
             }
         }
@@ -96,7 +98,9 @@ struct NodeStatus: Encodable {
         willingness = overview.map { "\($0.willingness)" }
         members = clusters.count
         leaders = overview?.servers.count { $0.state == "leader" } ?? 0
-        missing = overview == nil ? 0 : clusters.count { ["lost", "halted", "stopped"].contains($0.servers[name]?.state ?? "lost") }
+        missing =
+            overview == nil
+            ? 0 : clusters.count { ["lost", "halted", "stopped"].contains($0.servers[name]?.state ?? "lost") }
         troubled = overview == nil ? [] : clusters.compactMap { Self.trouble(on: name, of: $0) }
     }
 

@@ -63,7 +63,9 @@ struct RebalanceCommand: ControlCommand {
 
     /// Names clusters that may have a member too many. Below the format level that records moves, an interruption leaves one.
     private func warn(_ state: FleetState, _ context: ControlContext) {
-        let even = state.clusters.filter { $0.leading?["format_level"] ?? 0 == 0 && ($0.leading?["voters"] ?? 1).isMultiple(of: 2) }.map(\.name.description)
+        let even = state.clusters.filter {
+            $0.leading?["format_level"] ?? 0 == 0 && ($0.leading?["voters"] ?? 1).isMultiple(of: 2)
+        }.map(\.name.description)
         guard !even.isEmpty else { return }
         let names = even.prefix(10).joined(separator: " ") + (even.count > 10 ? " …" : "")
         context.errors.line(
