@@ -47,7 +47,8 @@ import Testing
             #expect(refused.status == 1 && refused.error.contains("a member of kv"), "\(refused.error)")
             let removed = try await flotilla("member", "remove", "kv@n3", endpoints: endpoints)
             #expect(removed.status == 0, "\(removed.error)")
-            let forgotten = try await flotilla("node", "forget", "n3", endpoints: endpoints)
+            // It has never shown that it has no cluster of its own.
+            let forgotten = try await flotilla("node", "forget", "n3", "--force", endpoints: endpoints)
             #expect(forgotten.status == 0 && forgotten.output == "forgotten n3\n", "\(forgotten.error)")
             #expect(try await flotilla("cluster", "list", endpoints: endpoints).status == 0, "it is missed no more")
         }

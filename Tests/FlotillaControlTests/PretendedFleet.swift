@@ -130,6 +130,7 @@ final class PretendedFleet: Sendable {
                 return .error(FlotillaError(.notLeader, "another member leads"))
             }
             return answer(to: request, &clusters[place])
+        case .fleet: return .error(FlotillaError(.unsupported, "these nodes keep no roster"))
         default: return .done
         }
     }

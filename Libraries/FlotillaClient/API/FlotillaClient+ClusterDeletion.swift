@@ -28,12 +28,18 @@ extension FlotillaClient {
             while try await !tryToDelete(&attempt) { try await pause(before: attempt.deadline) }
         } catch let error as FlotillaError where error.code == .unknownCluster {
             if let refusal = await refusalOfIdleCluster(name, attempt.deadline) { throw refusal }
-            let isHidden = try await onLoop { core, complete in
-                complete(.success(core.mayBeOnSilentNodes(core.cluster(name))))
-            }
-            guard isHidden else { throw error }
-            throw FlotillaError(.unreachable, "nobody knows whether there is a cluster \(name): \(error.message)")
+            throw await doubting(error, about: name)
         }
+    }
+
+    /// Turns `unknownCluster` into `unreachable` if the cluster may be on nodes that are silent.
+    package func doubting(_ error: FlotillaError, about name: ClusterName) async -> FlotillaError {
+        guard error.code == .unknownCluster else { return error }
+        let isHidden = try? await onLoop { core, complete in
+            complete(.success(core.mayBeOnSilentNodes(core.cluster(name))))
+        }
+        guard isHidden == true else { return error }
+        return FlotillaError(.unreachable, "nobody knows whether there is such a cluster: \(error.message)")
     }
 
     /// Throws `unknownCluster` if no node that can be reached hosts a member. Endpoints that can't be reached get half

@@ -94,7 +94,10 @@ extension Roster {
     func withoutRoster(_ silent: [SilentNode]) -> [SilentNode] {
         silent.filter { node in
             !nodes.contains {
-                $0.zone != nil && $0.mark != .forgotten && ($0.name == node.name || $0.address == node.address)
+                // An endpoint may still be the address of a forgotten node, which needs to learn nothing.
+                $0.mark == .forgotten
+                    ? node.name == nil && $0.address == node.address
+                    : $0.zone != nil && ($0.name == node.name || $0.address == node.address)
             }
         }
     }

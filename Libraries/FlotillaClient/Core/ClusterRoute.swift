@@ -137,8 +137,8 @@ final class ClusterRoute {
             leader = nil
             local = nil
             term = .zero
-            addressesDisowning = []
         }
+        if located?.cluster != answer.cluster { addressesDisowning = [] }
         // A server that was removed is no member. It answers too, but its state never changes again.
         if local == nil, let member = answer.configuration.member(answer.local) {
             local = Target(uid: member.uid, id: member.id, address: address)

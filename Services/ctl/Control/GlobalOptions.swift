@@ -136,6 +136,10 @@ struct GlobalOptions: ParsableArguments {
             await client.shutdown()
             return result
         } catch {
+            var error = error
+            if let failure = error as? FlotillaError, let about = try? Self.named(name ?? cluster) {
+                error = await client.doubting(failure, about: about)
+            }
             await client.shutdown()
             throw error
         }
