@@ -186,6 +186,7 @@ final class PretendedFleet: Sendable {
             values: [
                 NamedValue("voters", UInt64(cluster.members.count)), NamedValue("commit_index", 10_000),
                 NamedValue("last_index", 10_000), NamedValue("durable_index", 10_000 - (cluster.behind[node] ?? 0)),
+                NamedValue("applied_index", 10_001),
             ])
     }
 
