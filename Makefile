@@ -60,7 +60,9 @@ test-build:
 test-suites:
 	ops/run-tests --skip EndToEndTests $(CLOCKED:%=--skip %)
 	ops/run-clocked-tests $(CLOCKED)
-	ops/run-tests --filter EndToEndTests
+	ops/run-tests --filter EndToEndTests --skip SoakTests
+	# Its dozen processes would take the processors from tests that wait for clocks.
+	ops/run-tests --filter SoakTests
 
 test-worlds:
 	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..300
