@@ -36,10 +36,13 @@ final class NodeGroup {
         }
         for (number, (name, address)) in names.enumerated() {
             let id = NodeID(high: 7, low: UInt64(number + 1))
+            // These disks run no jobs, so a start would wait in vain for the mark of the format level.
+            var recovered = RecoveredNode(nodeID: id)
+            recovered.formatLevel = .highest
             let kernel = Kernel(
                 identity: Hello.Node(id: id, name: name, incarnation: Incarnation(1), address: address),
                 configuration: KernelConfiguration(), registry: .shipped, seeds: names,
-                recovered: RecoveredNode(nodeID: id), seed: id.low, now: now, wallClock: now.nanoseconds)
+                recovered: recovered, seed: id.low, now: now, wallClock: now.nanoseconds)
             // So that members compare their replies, as those of real nodes do.
             kernel.programIsKnown(1)
             nodes.append(Node(kernel, address))
