@@ -50,6 +50,7 @@ extension ClusterClient {
 
     /// The answer with the latest term. Answers that name a leader take precedence.
     private func best(of answers: [LocationAnswer]) async throws(FlotillaError) -> Located? {
+        // The caller reports the failures if no answer is left.
         let found = answers.compactMap { answer in
             (try? answer.result.get()).map { (address: answer.address, located: $0) }
         }

@@ -35,10 +35,11 @@ extension FlotillaClient {
     /// Turns `unknownCluster` into `unreachable` if the cluster may be on nodes that are silent.
     package func doubting(_ error: FlotillaError, about name: ClusterName) async -> FlotillaError {
         guard error.code == .unknownCluster else { return error }
+        // This fails only if the client is shut down. It knows nothing then.
         let isHidden = try? await onLoop { core, complete in
             complete(.success(core.mayBeOnSilentNodes(core.cluster(name))))
         }
-        guard isHidden == true else { return error }
+        guard isHidden != false else { return error }
         return FlotillaError(.unreachable, "nobody knows whether there is such a cluster: \(error.message)")
     }
 
@@ -137,6 +138,7 @@ extension FlotillaClient {
         return await withTaskGroup(of: Bool.self) { group in
             for member in found.configuration.members {
                 group.addTask {
+                    // A node that does not answer has not confirmed the deletion.
                     (try? await self.inspect(attempt.name, found.cluster, at: member.address, deadline))?.isDeleted
                         ?? false
                 }

@@ -30,6 +30,7 @@ extension FlotillaClient {
             let request = FleetRequest.markNode(row.id, isLeaving ? .leaving : .active, count: 0)
             // The node itself puts marks in order that several operators set at the same time.
             var response: FleetResponse?
+            // If that fails, the next line asks another node and throws its error.
             if let own { response = try? await ask(request, at: own.address, min(deadline, Self.shortly))?.fleet() }
             if response == nil { response = try await askAnyNode(request, deadline) }
             try await spread(response, of: row.id, to: connected, deadline)

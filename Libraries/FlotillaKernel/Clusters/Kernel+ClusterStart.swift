@@ -28,6 +28,7 @@ extension Kernel {
     private func startOrWait(_ start: WaitingStart) {
         let (unmet, level) = (unmetPeers, fleetLevel)
         let isEarly = start.request.nodes.contains { name in
+            // The start itself reports a node that is unknown.
             let row = (try? findNode(name)).flatMap { roster[$0.0] }
             return unmet.contains(name) || isUp(name) && row.map { $0.zone != nil && $0.level < level } ?? false
         }

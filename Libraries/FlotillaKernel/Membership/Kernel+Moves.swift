@@ -80,12 +80,14 @@ extension Kernel {
             server.moveProgress?.hasTriedHandover = true
             handOver(server, preferring: new.uid)
         } else if mayRemove(old, from: server, for: new.uid), (try? change(.remove(old.uid), by: server)) != nil {
+            // After a refused removal the move stays open, and nothing is reported.
             output.events.append(.memberMoved(old.id, to: new.id.node))
         }
     }
 
     /// Ends a move early by removing one of its two members, as soon as the cluster can do without that.
     func endMove(of server: HostedServer, removing member: Member, because reason: String) {
+        // If the leader may not change the members now, the move stays open.
         guard mayRemove(member, from: server), (try? change(.remove(member.uid), by: server)) != nil else { return }
         output.events.append(.moveEndedEarly(removed: member.id, reason: reason))
     }

@@ -33,6 +33,7 @@ struct NewMemberWatch {
         }
         guard let found else { return "node \(node) has not taken the new member; its log may say why" }
         if found.state == "halted" || found.state == "stopped" { return "\(new.id) is \(found.state) \(found.note)" }
+        // If the leader is silent, the next request for the members fails or finds another one.
         let leader = try? await client.overview(of: list.leader.node).servers.first { $0.id == list.leader }
         if let leader, leader.state == "halted" { return "the leader \(leader.id) is halted: \(leader.note)" }
         if let place = list.configuration.members.firstIndex(of: new), !list.isUp.isEmpty, !list.isUp[place] {
