@@ -37,8 +37,8 @@ import Testing
             // So the client sees the welcome and the end of the connection at the same time.
             let isOver = DispatchSemaphore(value: 0)
             client.eventLoop.execute { isOver.wait() }
-            second.broadcast(welcome)
-            second.dropConnections()
+            await second.broadcast(welcome)
+            await second.dropConnections()
             while second.connectionCount > 0 { await Task.yield() }
             isOver.signal()
             // If a request never ends, the suite's time limit ends the test.

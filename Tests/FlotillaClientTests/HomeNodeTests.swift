@@ -36,7 +36,7 @@ import Testing
             let (_, messages) = try await bench.adder.messages()
             await bench.nodes[1].wait { tellings($0) > 0 }
             let before = tellings(bench.nodes[1].received)
-            bench.nodes[1].dropConnections()
+            await bench.nodes[1].dropConnections()
             await bench.nodes[1].wait { tellings($0) > before }
             #expect(tellings(bench.nodes[1].received) > before)
             _ = messages

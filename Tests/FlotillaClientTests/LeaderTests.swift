@@ -210,7 +210,7 @@ struct LeaderTests {
             [cluster.leads(Adder())]
         } _: { bench in
             _ = try await bench.adder.process(1)
-            bench.nodes[0].dropConnections()
+            await bench.nodes[0].dropConnections()
             await bench.nodes[0].wait { received in
                 received.filter { if case .hello = $0 { true } else { false } }.count == 2
             }
@@ -238,7 +238,7 @@ struct LeaderTests {
             _ = try await bench.adder.process(1)
             isAway.change { $0 = true }
             wasAway.change { $0 = true }
-            bench.nodes[0].dropConnections()
+            await bench.nodes[0].dropConnections()
             func greeted(_ times: Int) async {
                 await bench.nodes[0].wait { received in
                     received.filter { if case .hello = $0 { true } else { false } }.count >= times
@@ -303,7 +303,7 @@ struct LeaderTests {
                 let result = try await bench.adder.process(1, timeout: .seconds(30))
                 #expect(result.leader?.description == name)
                 term.change { $0 += 1 }
-                if name == "kv@n2" { bench.nodes[1].dropConnections() }
+                if name == "kv@n2" { await bench.nodes[1].dropConnections() }
             }
         }
     }

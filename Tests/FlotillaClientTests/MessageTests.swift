@@ -57,7 +57,7 @@ struct MessageTests {
     private func send(_ count: Int, in bench: Bench) async {
         var frames = ByteBuffer()
         for _ in 0..<count { frames.writeImmutableBuffer(frame(message(5), from: bench.nodes[0], in: bench)) }
-        bench.nodes[0].broadcast(frames)
+        await bench.nodes[0].broadcast(frames)
         // The answer comes after the messages.
         #expect(await bench.sum() == 0)
     }
@@ -82,11 +82,11 @@ struct MessageTests {
             let (_, others) = try await teller.messages()
             #expect(session == SessionID(1))
             let node = bench.nodes[0]
-            node.broadcast(frame(message(5), message(6, mark: .event), from: node, in: bench))
+            await node.broadcast(frame(message(5), message(6, mark: .event), from: node, in: bench))
             let reply = ByteBuffer(integer: Int64(9), endianness: .little)
-            node.broadcast(frame(.applied(correlation: 3, index: 12, reply: reply), from: node, in: bench))
-            node.broadcast(frame(message(7), from: node, in: bench, session: 2))
-            node.broadcast(frame(.message(ByteBuffer(string: "x"), []), message(8), from: node, in: bench))
+            await node.broadcast(frame(.applied(correlation: 3, index: 12, reply: reply), from: node, in: bench))
+            await node.broadcast(frame(message(7), from: node, in: bench, session: 2))
+            await node.broadcast(frame(.message(ByteBuffer(string: "x"), []), message(8), from: node, in: bench))
             for stream in [messages, others] {
                 var taken = stream.makeAsyncIterator()
                 for expected in ["5", "6!", "3 at 12: 9", "malformed", "8"] {
@@ -119,7 +119,7 @@ struct MessageTests {
             let (_, messages) = try await bench.client.cluster(bench.cluster.name, of: Teller.self).messages()
             await send(unread, in: bench)
             isGone.change { $0 = true }
-            bench.nodes[0].dropConnections()
+            await bench.nodes[0].dropConnections()
             try await bench.clientHas { _, cluster in cluster.listeners.isEmpty }
             #expect(await last(of: messages) == "unknown_cluster")
         }
@@ -144,14 +144,14 @@ struct MessageTests {
             let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
             let (_, messages) = try await teller.messages()
             leads.change { $0 = 1 }
-            bench.nodes[0].broadcast(frame(.deposed, from: bench.nodes[0], in: bench))
+            await bench.nodes[0].broadcast(frame(.deposed, from: bench.nodes[0], in: bench))
             await bench.nodes[1].wait { $0.contains(where: \.isKeep) }
-            bench.nodes[1].broadcast(frame(message(4), from: bench.nodes[1], in: bench))
+            await bench.nodes[1].broadcast(frame(message(4), from: bench.nodes[1], in: bench))
             var taken = messages.makeAsyncIterator()
             #expect(await next(&taken) == "a gap")
             #expect(await next(&taken) == "4")
             // The same happens when the connection is lost.
-            bench.nodes[1].dropConnections()
+            await bench.nodes[1].dropConnections()
             await bench.nodes[1].wait { $0.count(where: \.isKeep) == 2 }
             #expect(await next(&taken) == "a gap")
         }
@@ -165,7 +165,7 @@ struct MessageTests {
         } _: { bench in
             let teller = bench.client.cluster(bench.cluster.name, of: Teller.self)
             _ = try await teller.process(1)
-            bench.nodes[0].dropConnections()
+            await bench.nodes[0].dropConnections()
             _ = try await teller.process(1)
             let (_, messages) = try await teller.messages()
             await bench.nodes[0].wait { $0.contains(where: \.isKeep) }
@@ -195,7 +195,7 @@ struct MessageTests {
             #expect(session == SessionID(1))
             await send(unread, in: bench)
             isOver.change { $0 = true }
-            bench.nodes[0].dropConnections()
+            await bench.nodes[0].dropConnections()
             try await bench.clientHas { _, cluster in cluster.session.current?.id == 2 }
             await bench.client.shutdown()
             #expect(await last(of: messages) == "session 2")

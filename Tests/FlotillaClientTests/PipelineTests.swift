@@ -71,7 +71,7 @@ struct PipelineTests {
             let leader = TestLeader(Adder(), of: bench.cluster, on: bench.nodes[0])
             bench.nodes[0].follow { leader.react(to: $0) }
             let answers = bench.cluster.results(open.value.map { leader.apply($0) }, from: bench.nodes[0])
-            if case .bytes(let bytes) = answers { bench.nodes[0].broadcast(bytes) }
+            if case .bytes(let bytes) = answers { await bench.nodes[0].broadcast(bytes) }
             let result = try await waiting.value
             #expect(result.reply == 15)
             #expect(notified.value == 10)
@@ -105,7 +105,7 @@ struct PipelineTests {
             _ = await bench.client.counters()
             let leader = TestLeader(Adder(), of: bench.cluster, on: bench.nodes[0])
             let answers = bench.cluster.results(open.value.map { leader.apply($0) }, from: bench.nodes[0])
-            if case .bytes(let bytes) = answers { bench.nodes[0].broadcast(bytes) }
+            if case .bytes(let bytes) = answers { await bench.nodes[0].broadcast(bytes) }
             var seen: [UInt64] = []
             for await correlation in notified.prefix(3) { seen.append(correlation) }
             #expect(seen == [0, 1, 2])

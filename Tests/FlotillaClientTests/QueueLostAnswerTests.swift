@@ -100,7 +100,7 @@ import Testing
             let worker = try await jobs.consume(prefetch: 10)
             let known = bench.client.queueSubscriptions.withLock { $0[jobs.name] }
             let shared = try #require(known)
-            bench.nodes[0].broadcast(deliveries(1, next: 9, in: bench))
+            await bench.nodes[0].broadcast(deliveries(1, next: 9, in: bench))
             #expect(try await next(worker)?.id == 1)
             #expect(try await next(worker)?.id == 9)
             let working = shared.state.withLock { $0.subscribed?.working }
@@ -118,10 +118,10 @@ import Testing
             let first = try await jobs.consume(prefetch: 10)
             let second = try await jobs.consume(prefetch: 10)
             _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
-            bench.nodes[0].broadcast(deliveries(1, in: bench))
+            await bench.nodes[0].broadcast(deliveries(1, in: bench))
             let job = try #require(try await next(first))
             #expect(await code { _ = try await first.giveBack([job.id]) } == .outcomeUnknown)
-            bench.nodes[0].broadcast(deliveries(2, in: bench))
+            await bench.nodes[0].broadcast(deliveries(2, in: bench))
             #expect(try await next(second)?.count == 2)
             withExtendedLifetime((first, second)) {}
         }
@@ -138,7 +138,7 @@ import Testing
             let second = try await jobs.consume(prefetch: 10)
             let third = try await jobs.consume(prefetch: 10)
             _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
-            node.broadcast(deliveries(1, in: bench))
+            await node.broadcast(deliveries(1, in: bench))
             #expect(try await next(first)?.count == 1)
             #expect(await code { try await first.stop() } == .outcomeUnknown)
             // The client repeats `giveBack`, so the queue has done it twice, and has given the job to this client each
@@ -151,7 +151,7 @@ import Testing
             let known = bench.client.queueSubscriptions.withLock { $0[jobs.name] }
             let shared = try #require(known)
             try await bench.clientHas { _, _ in shared.state.withLock { $0.waiting.count } == 2 }
-            node.broadcast(deliveries(2, 3, next: 9, in: bench))
+            await node.broadcast(deliveries(2, 3, next: 9, in: bench))
             let taken = try await [one, other].compactMap { $0?.id }
             #expect(taken.sorted() == [1, 9], "two workers have the same job")
             withExtendedLifetime((first, second, third)) {}

@@ -179,7 +179,7 @@ struct SessionLifeTests {
             #expect(session == SessionID(1))
             isOver.change { $0 = true }
             // The client attaches its session again, and learns that it has ended.
-            bench.nodes[0].dropConnections()
+            await bench.nodes[0].dropConnections()
             var taken = messages.makeAsyncIterator()
             // If there is no new session, the suite's time limit ends the wait.
             let message = try await taken.next()
@@ -273,7 +273,7 @@ struct SessionLifeTests {
             let item = try #require(held.value)
             let applied = try #require(leader.value).apply(item)
             guard case .bytes(let frame) = bench.cluster.results([applied], from: bench.nodes[0]) else { return }
-            bench.nodes[0].broadcast(frame)
+            await bench.nodes[0].broadcast(frame)
             await wait(until: 0)
             #expect(await bench.sum() == 12_288)
         }

@@ -26,7 +26,7 @@ import Testing
             let (_, messages) = try await bench.adder.messages()
             isTaken.change { $0 = true }
             // The client attaches its session to the next connection.
-            bench.nodes[0].dropConnections()
+            await bench.nodes[0].dropConnections()
             let end = await code { for try await _ in messages {} }
             #expect(end == .forbidden)
             // What it may still do goes on.

@@ -130,20 +130,27 @@ public final class TestNode: Sendable {
         for action in held { action() }
     }
 
-    /// Sends bytes over every connection.
-    public func broadcast(_ bytes: ByteBuffer) {
-        for channel in state.withLock({ Array($0.connections.values) }) { channel.writeAndFlush(bytes, promise: nil) }
+    /// Sends bytes over every connection. They come before the answer to any later request.
+    public func broadcast(_ bytes: ByteBuffer) async {
+        await onEachConnection { $0.writeAndFlush(bytes, promise: nil) }
     }
 
-    /// Closes every connection; new ones are still accepted.
-    public func dropConnections() {
-        for channel in state.withLock({ Array($0.connections.values) }) { channel.close(promise: nil) }
+    /// Closes every connection; new ones are still accepted. No later request is answered over a closed one.
+    public func dropConnections() async { await onEachConnection { $0.close(promise: nil) } }
+
+    /// Returns once the event loops have run an action. A loop reads its sockets before it runs its tasks, so an action
+    /// that is only queued could come after a later request.
+    private func onEachConnection(_ action: @escaping @Sendable (any Channel) -> Void) async {
+        for channel in state.withLock({ Array($0.connections.values) }) {
+            // This fails only if the loop has ended, and its connections with it.
+            try? await channel.eventLoop.submit { action(channel) }.get()
+        }
     }
 
     /// Stops listening and closes every connection.
     public func stop() async {
         try? await server.close().get()
-        dropConnections()
+        await dropConnections()
     }
 
     /// Keeps an answer until it is let go.

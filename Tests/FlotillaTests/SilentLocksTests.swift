@@ -57,7 +57,7 @@ import Testing
                     SessionEvents(server: cluster.uid(node), session: SessionID(2), events: [.deposed])
                         .encode(into: &buffer)
                 }
-                node.broadcast(deposed)
+                await node.broadcast(deposed)
                 let error = await refusal
                 silence.set(false)
                 return error
