@@ -109,6 +109,8 @@ import Testing
             #expect(fleet.members == ["a": "n1 n2 n4*", "b": "n1* n2 n4", "c": "n1* n2"])
             #expect(fleet.requests.count { if case .controlServer(_, .delete, _) = $0 { true } else { false } } == 2)
             #expect(await fleet.run("node", "decommission", "n3", "--to", "n9").exitCode == 4)
+            let own = await fleet.run("node", "decommission", "n2", "--to", "n2")
+            #expect(own.exitCode == 2 && own.errors.contains("only the node that is to leave"), "\(own)")
         }
     }
 
@@ -128,6 +130,14 @@ import Testing
             await fleet.stop(3)
             let ran = await fleet.run("node", "decommission", "n3")
             #expect(ran.exitCode == 5 && ran.output == "moved kv from n3 to n4\n", "\(ran)")
+        }
+    }
+
+    @Test func `a shrink names the members that it could not compare`() async throws {
+        try await PretendedFleet.with(3, ["kv": [2, 1, 3]]) { fleet in
+            for number in [2, 3] { await fleet.stop(number) }
+            let ran = await fleet.run("server", "shrink", "kv@n1")
+            #expect(ran.output.contains("These members do not answer, and may have more: kv@n2, kv@n3."), "\(ran)")
         }
     }
 

@@ -35,7 +35,7 @@ extension FlotillaClient {
     /// Turns `unknownCluster` into `unreachable` if the cluster may be on nodes that are silent.
     package func doubting(_ error: FlotillaError, about name: ClusterName) async -> FlotillaError {
         guard error.code == .unknownCluster else { return error }
-        // This fails only if the client is shut down. It knows nothing then.
+        // The closure has no failure to report.
         let isHidden = try? await onLoop { core, complete in
             complete(.success(core.mayBeOnSilentNodes(core.cluster(name))))
         }

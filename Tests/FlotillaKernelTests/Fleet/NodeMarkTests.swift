@@ -80,6 +80,17 @@ import Testing
         #expect(fleet.marks(of: fleet[3].id) == [.empty], "a repeated decommission changes nothing")
     }
 
+    /// A power failure would bring the server back.
+    @Test func `a node is not empty before the deletion of its last server is on disk`() throws {
+        fleet.mark(3, .leaving, at: 1)
+        #expect(try fleet.changeMembers(.remove(ServerID("c@n3")))?.changed != nil)
+        fleet[3].hasPromptDisk = false
+        #expect(fleet.run { fleet.hosts == [1, 2] })
+        #expect(fleet.mark(3, .empty, at: 3)?.failure?.code == .busy)
+        fleet.sync(fleet[3])
+        #expect(fleet.mark(3, .empty, at: 3)?.roster != nil)
+    }
+
     @Test func `an empty node is not silent`() throws {
         for mark in [NodeMark.leaving, .empty] { fleet.mark(4, mark, at: 4) }
         fleet.kill(fleet[4])

@@ -1,0 +1,37 @@
+import FlotillaClient
+import FlotillaMachines
+import FlotillaTestNode
+import FlotillaWire
+import Testing
+
+@testable import FlotillaControl
+
+/// When a command stops waiting for the new member of a move, here the one on n3.
+@Suite(.timeLimit(.minutes(1))) struct NewMemberWatchTests {
+    /// What the watch says when the servers on some nodes have these states.
+    private func trouble(_ states: [Int: String]) async throws -> String? {
+        var found: String?
+        try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
+            fleet.change("kv") { for (number, state) in states { $0.states[$0.members[number - 1]] = state } }
+            let client = try await FlotillaClient.connect(to: fleet.nodes.map(\.address))
+            let list = try await client.cluster(try ClusterName("kv"), of: Counter.self).members()
+            var watch = NewMemberWatch(client: client, patience: .zero)
+            found = try await watch.trouble(of: list.configuration.members[2], in: list)
+            await client.shutdown()
+        }
+        return found
+    }
+
+    @Test func `a member that catches up is waited for`() async throws {
+        #expect(try await trouble([3: "promotable"]) == nil)
+    }
+
+    @Test func `a halted leader sends it nothing`() async throws {
+        #expect(try await trouble([1: "halted", 3: "promotable"])?.hasPrefix("the leader kv@n1 is halted") == true)
+    }
+
+    @Test(arguments: ["halted": "kv@n3 is halted", "stopped": "kv@n3 is stopped", "lost": "node n3 has not taken"])
+    func `a member that does not run gets nowhere`(state: String, reason: String) async throws {
+        #expect(try await trouble([3: state])?.hasPrefix(reason) == true)
+    }
+}
