@@ -78,6 +78,17 @@ struct ClusterCommandTests {
         #expect(await flotilla("cluster", "start", "many", "--count", "0", "--members", "n1").exitCode == 2)
     }
 
+    @Test func `many clusters are started while an endpoint is down`() async throws {
+        let down = try await TestNode.start("n2")
+        await down.stop()
+        try await withNode { endpoint, _ in
+            let ran = await flotilla(
+                "cluster", "start", "many", "--count", "4", "--members", "n1", "--endpoints",
+                "\(down.address),\(endpoint)")
+            #expect(ran.exitCode == 0 && ran.output == "started 4 clusters, many-1 to many-4\n", "\(ran)")
+        }
+    }
+
     struct Cluster: Decodable, Equatable {
         var name: String
         var machine: String

@@ -26,7 +26,7 @@ struct ClusterCommand: ParsableCommand {
         var size: Int?
         @Option(
             help: ArgumentHelp(
-                "Start so many clusters, NAME-1 and so on. The endpoints are asked in turn, and those who are asked lead.",
+                "Start so many clusters, NAME-1 and so on. The endpoints that answer are asked in turn, and lead them.",
                 valueName: "number"))
         var count: Int?
         @OptionGroup var global: GlobalOptions
@@ -68,7 +68,7 @@ struct ClusterCommand: ParsableCommand {
 
         private func start(_ count: Int, _ context: ControlContext) async throws {
             let names = try GlobalOptions.names(name, count: count)
-            let addresses = try global.addresses(context)
+            let addresses = try await endpointsUp(context)
             let shares = addresses.indices.map { first in
                 (addresses[first], stride(from: first, to: count, by: addresses.count).map { names[$0] })
             }
@@ -95,6 +95,13 @@ struct ClusterCommand: ParsableCommand {
                 context.output.line("started \(count) clusters, \(name)-1 to \(name)-\(count)")
             }
             noteMissing(started, context)
+        }
+
+        /// The endpoints that answer, or else the nodes that were found through them. There is at least one.
+        private func endpointsUp(_ context: ControlContext) async throws -> [NodeAddress] {
+            let reached = try await global.withClient(context) { try await $0.nodes() }.map(\.address)
+            let endpoints = try global.addresses(context).filter(reached.contains)
+            return endpoints.isEmpty ? reached : endpoints
         }
 
         private func noteMissing(_ started: [ClusterStarted], _ context: ControlContext) {
