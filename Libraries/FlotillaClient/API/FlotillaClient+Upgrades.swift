@@ -11,8 +11,7 @@ extension FlotillaClient {
     }
 
     /// Approves, on all nodes, the versions that all of them can run, and the highest format level. Clusters then upgrade
-    /// to these, and no node can
-    /// go back to an earlier release.
+    /// to these, and no node can go back to an earlier release.
     ///
     /// - Parameter isForced: whether to leave out nodes that don't answer or run older code. Clusters with a member
     ///   there upgrade only once these nodes run newer code. They learn from the other nodes what is approved.

@@ -37,7 +37,7 @@ extension Kernel {
             own: Strangers.Side(roster: roster, introduction: greeting.introduction),
             other: Strangers.Side(roster: update.roster, introduction: introduction))
         if let obstacle = strangers.obstacle {
-            dialled?.isStranger = true
+            dialled?.refusalOfStranger = obstacle
             let reason =
                 "nodes \(identity.name) at \(identity.address) and \(node.name) at \(node.address) belong to different "
                 + "fleets, and \(obstacle). Correct the address, or join the fleets with: flotilla node meet"

@@ -131,7 +131,7 @@ extension Kernel {
         }
         (peer.hasRoster, peer.willingness) = (willingness != nil, willingness ?? .willing)
         if peer.hasRoster { peer.deletions.answers = true }
-        peer.isStranger = false
+        peer.refusalOfStranger = nil
         peer.start = start
         peer.lastBatch = max(peer.lastBatch, start.lastBatch)
         link.role = .peer(peer)

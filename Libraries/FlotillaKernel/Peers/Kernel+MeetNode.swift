@@ -45,7 +45,9 @@ extension Kernel {
         meetNodeWaiters.removeAll { $0.ticket.deadline <= now }
         for waiter in late {
             let (name, address) = (waiter.peer.name, waiter.peer.seedAddress ?? waiter.peer.address)
-            let error = FlotillaError(.unreachable, "node \(identity.name) could not connect to \(name) at \(address)")
+            let reason = waiter.peer.refusalOfStranger.map { ": the fleets differ, and \($0)" } ?? ""
+            let error = FlotillaError(
+                .unreachable, "node \(identity.name) could not connect to \(name) at \(address)\(reason)")
             respond(.error(error), to: waiter.ticket)
             let isWanted = meetNodeWaiters.contains { $0.peer === waiter.peer } || waiter.peer.link != nil
             if waiter.isFirst, waiter.peer.id == nil, !isWanted { peers.removeAll { $0 === waiter.peer } }

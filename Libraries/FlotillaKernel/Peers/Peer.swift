@@ -11,8 +11,9 @@ final class Peer {
     var address: NodeAddress
     /// `nil` while only a name and an address are known, from the configuration or a request.
     var id: NodeID?
-    /// Whether a node of another fleet has answered at its address since it last connected.
-    var isStranger = false
+    /// Why a node of another fleet was refused that has answered at its address since it last connected.
+    var refusalOfStranger: String?
+    var isStranger: Bool { refusalOfStranger != nil }
     /// How often the node was started.
     var incarnation = Incarnation(0)
     /// The start of this incarnation, from the node's hello; `nil` until one has come.

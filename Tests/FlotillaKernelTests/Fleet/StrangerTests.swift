@@ -101,7 +101,8 @@ import Testing
         let stranger = try addUsedNode("x")
         let namesake = try fleet.addNode("n2", peers: ["x": stranger])
         #expect(fleet.run { fleet.sees(stranger, namesake) })
-        #expect(meet(stranger)?.failure?.code == .unreachable)
+        let refusal = meet(stranger)?.failure
+        #expect(refusal?.code == .unreachable && refusal?.message.hasSuffix("a node named n2 is up in both") == true)
         expectApart(stranger, because: "a node named n2 is up in both")
         fleet.kill(fleet[namesake])
         fleet.peersOfNodes[fleet[stranger].id] = [(fleet[1].name, fleet[1].address)]
