@@ -23,7 +23,7 @@ extension Kernel {
         let namesake = serversByName[request.name] ?? stopped[request.name]
         if let namesake, namesake.creation.clusterID != request.cluster { throw nameIsTaken(by: namesake) }
         let existing = serversByCluster[request.cluster] ?? stopped[request.cluster]
-        if let existing {
+        if let existing, !isOfLosingStart(existing, for: request) {
             guard existing.creation.initial.namesTheSame(as: request.initial) else {
                 throw FlotillaError(.clusterExists, "cluster \(request.cluster) was started with other members")
             }
@@ -62,6 +62,13 @@ extension Kernel {
             throw refusal
         }
         return try make(member, of: request, insteadOf: existing)
+    }
+
+    /// Whether a server comes from another attempt to start the same cluster, and a leader of the winning attempt has told it
+    /// that it is no member. Two nodes that know different nodes plan different members. The server has promised nothing.
+    private func isOfLosingStart(_ server: HostedServer, for request: PeerMessage.StartServer) -> Bool {
+        server.core.isRemoved && server.core.term == .zero && !server.isStopped
+            && !server.creation.initial.namesTheSame(as: request.initial)
     }
 
     /// The error for a new cluster with the name of another one that has a server here. If that one is being deleted,

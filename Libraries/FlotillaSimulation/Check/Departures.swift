@@ -6,6 +6,7 @@ import FlotillaWire
 /// Who is a member of each cluster by the last configuration that anybody has known to be committed. Such a server is deleted with its
 /// whole cluster, or because an operator says so, and for no other reason: least of all because somebody does not know its cluster.
 struct Departures {
+    /// With the index after the configuration; zero while nothing is committed.
     private var members: [ClusterID: (index: LogIndex, configuration: ClusterConfiguration)] = [:]
     /// Servers that are not whole any more: others take their places, and that may be undone.
     private var lost: Set<ServerUID> = []
@@ -18,7 +19,8 @@ struct Departures {
 
     /// Takes note of what a server knows.
     mutating func note(_ server: HostedServer) {
-        let index = server.core.committedConfigurationIndex
+        // Two attempts to start a cluster may have other first members. Those count that have committed something.
+        let index = server.core.commitIndex > .zero ? server.core.committedConfigurationIndex.next : .zero
         if let known = members[server.creation.clusterID], known.index >= index { return }
         members[server.creation.clusterID] = (index, server.core.committedConfiguration)
     }

@@ -8,6 +8,21 @@ import Testing
 
 /// A client asks two nodes, one after the other, to start the same cluster, and the first one gives up.
 @Suite struct AbandonedClusterStartTests {
+    /// The order of the nodes gives the members other identities, as a node does that only one of the two has met.
+    @Test func `a server of an attempt with other members gives way to the attempt that has a leader`() throws {
+        let fleet = try KernelFleet(3)
+        fleet.run(milliseconds: 500)
+        for number in [1, 3] { fleet.cut(fleet[2], fleet[number]) }
+        _ = try fleet.beginStart(id: 1, on: [2, 1, 3], .named)
+        fleet.run(milliseconds: 100)
+        try fleet.restart(2)
+        let loser = try #require(fleet.server("c", on: 2)).uid
+        #expect(try fleet.tryStart(id: 1, on: [1, 2, 3], .named)?.started != nil)
+        fleet.heal()
+        #expect(fleet.run(atMost: 30_000) { fleet.isWhole(on: [1, 2, 3]) })
+        #expect(fleet.server("c", on: 2)?.uid != loser)
+    }
+
     private func ask(_ number: Int, of fleet: KernelFleet, within milliseconds: UInt32) throws -> ClientResponse? {
         let client = fleet.client(of: fleet[number])
         let request = ClientRequest.StartCluster(
