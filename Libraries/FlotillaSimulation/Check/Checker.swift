@@ -109,6 +109,7 @@ package final class Checker {
         } else if server.core.role == .leader, server.core.commitIndex > seen.commit {
             try checkCommit(by: server.core)
         }
+        if seen.commit == .zero, rivals.truth(of: server.uid) == nil { departures.note(server) }
         try readCommitted(of: server, on: host, truth, &seen)
         try checkConfiguration(of: server, before: seen.configuration)
         if isNewTerm { try firstElections.check(server, on: host, in: world) }
@@ -361,7 +362,10 @@ package final class Checker {
     func ends(
         _ server: ServerUID, of cluster: ClusterID, at index: LogIndex, in term: Term, on host: Int
     ) throws(Violation) {
-        let rival = departures.isVoter(server, of: cluster) ? nil : rivals.truth(of: cluster, endingAt: index, in: term)
+        // Several histories may end at the same index and term.
+        let own = rivals.truth(of: server).flatMap { $0.hasEnd(at: index, in: term) ? $0 : nil }
+        let rival =
+            departures.isVoter(server, of: cluster) ? nil : own ?? rivals.truth(of: cluster, endingAt: index, in: term)
         try (rival ?? truth(of: cluster)).ends(at: index, in: term, on: host)
     }
 

@@ -32,6 +32,19 @@ extension World {
         return reached("start: \(stateOfClusters)", doServe)
     }
 
+    /// A node on a new disk that has got a server before it met the others is a fleet of its own. Its log tells the operator to
+    /// have it meet them.
+    func introduceUsedNewcomers(among nodes: [Int], _ petitioner: Petitioner) {
+        for host in nodes where computers[host].wasWiped {
+            let rows = computers[host].serving?.kernel?.roster.nodes.filter { !$0.id.isStandIn } ?? []
+            guard rows.count == 1, rows[0].isUsed, let other = nodes.first(where: { $0 != host }) else { continue }
+            report.count("used nodes that an operator introduces")
+            let meeting = ClientRequest.meetNode(
+                computers[other].name, computers[other].address, timeoutMilliseconds: 5_000)
+            _ = answer(to: meeting, of: host, by: petitioner)
+        }
+    }
+
     /// Approves the format level that some nodes have, if others can't take it on by themselves. That is so where nobody knows any more
     /// which level a disk has offered that is gone.
     func finishBlockedUpgrade(at host: Int, _ petitioner: Petitioner) {

@@ -19,6 +19,7 @@ extension World {
         report.count("trial: \(trial)")
         let petitioner = Petitioner(world: self)
         defer { petitioner.close() }
+        introduceUsedNewcomers(among: nodes, petitioner)
         // Who does not know yet that a disk was replaced starts a member on the node as it was before.
         guard reached("connect all nodes", advance(for: Self.healLimit) { self.areConnected(nodes) }) else {
             return false
