@@ -155,7 +155,6 @@ extension Kernel {
 
     /// Forgets deletions that all nodes have confirmed, here and in the write-ahead log.
     func forgetDeletions() {
-        retryRemovals()
         let progress = peers.filter { $0.id?.isStandIn == false }.map(\.deletions)
         let heard = progress.map(\.heard).min() ?? deletions.nextNumber
         let told = progress.map(\.next).min() ?? deletions.nextNumber
@@ -204,9 +203,7 @@ extension Kernel {
         if case .success = result { deletions.reached(.clean, server) } else { leftovers.append(server) }
     }
 
-    private func retryRemovals() {
-        // Just before `tidyDiscards`, which also runs soon after a disk was full.
-        guard !leftovers.isEmpty, nextTidying <= now + .seconds(1) else { return }
+    func retryRemovals() {
         for server in leftovers { start(.removeServer(keeping: nil), of: server, .removal) }
         leftovers = []
     }

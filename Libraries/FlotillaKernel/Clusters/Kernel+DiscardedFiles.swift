@@ -36,8 +36,10 @@ extension Kernel {
         }
     }
 
-    /// Starts a job that removes data which was kept for long enough, or whose room is needed.
+    /// Starts a job that removes data which was kept for long enough, or whose room is needed. Removals that have failed
+    /// are tried again.
     func tidyDiscards() {
+        retryRemovals()
         nextTidying = now + Self.interval
         start(.tidyDiscards(now: timeOfFleet().lowerBound, days: configuration.discardedDays), of: .none, .chore)
     }
