@@ -92,7 +92,10 @@ extension Kernel {
     ///
     /// - Parameter names: the empty nodes on which any node misses members.
     private func isGone(_ node: EmptyNode, amongEmpty names: [NodeName]) -> Bool {
-        guard mark(of: node.old.id).mayHaveServers, node.old.hasEmptySuccessor, let since = node.old.missedSince,
+        // The old identity is the unused one if a node has run without its disk for a while, and has that disk again.
+        let isUnused = node.old.id.flatMap { roster[$0] }.map { !$0.isUsed && $0.zone != nil } ?? false
+        guard mark(of: node.old.id).mayHaveServers, node.old.hasEmptySuccessor || isUnused,
+            let since = node.old.missedSince,
             let patience = configuration.rebuildAfter, now >= since + patience
         else { return false }
         // Where members are missing, the nodes that miss them decide.

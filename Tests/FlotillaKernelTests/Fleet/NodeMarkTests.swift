@@ -145,6 +145,18 @@ import Testing
         #expect(fleet.ask(search, at: 1)?.search?.obstacle == "")
     }
 
+    @Test func `the empty directory of a node that has its disk again is silent until its time is over`() throws {
+        fleet.configuration.rebuildAfter = .seconds(3)
+        for number in 1...2 { try fleet.restart(number) }
+        let old = try wipe(3)
+        let empty = fleet[3].id
+        #expect(fleet.run { fleet.sees(1, 3) })
+        fleet.kill(fleet[3])
+        try fleet.restart(fleet[3], as: old)
+        #expect(fleet.run { fleet.marks(of: empty) == [.replaced] })
+        #expect(fleet.marks(of: old) == [.active] && fleet.isWhole(on: [1, 2, 3]))
+    }
+
     @Test func `the return of the old disk clears the mark`() throws {
         let old = try wipe(4)
         #expect(fleet.run { fleet.sees(1, 4) })
