@@ -28,7 +28,7 @@ extension Kernel {
             peers: peers.map { peer in
                 let missing = empty.filter { $0.new === peer }.reduce(0) { $0 + $1.missingMembers }
                 return NodeOverview.Peer(
-                    name: peer.name, address: peer.address, isUp: peer.isUp,
+                    name: peer.name, address: peer.addressForClients, isUp: peer.isUp,
                     values: peer.counters.values + [NamedValue("missing_members", UInt64(missing))])
             },
             servers: rest.prefix(count).map { $0.show() }, histograms: [commitLatency], more: rest.count > count,

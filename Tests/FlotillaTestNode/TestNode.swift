@@ -56,6 +56,8 @@ public final class TestNode: Sendable {
         var connections: [ObjectIdentifier: any Channel] = [:]
         var held: [@Sendable () -> Void] = []
         var isReleased = false
+        /// How often it has become another node.
+        var replacements: UInt64 = 0
         var waiters: [(condition: @Sendable ([Received]) -> Bool, continuation: CheckedContinuation<Void, Never>)] = []
     }
 
@@ -104,6 +106,15 @@ public final class TestNode: Sendable {
 
     /// All commands that were received so far, in order.
     public var commands: [Received.Item] { received.flatMap(\.commands) }
+
+    /// The identity that it shows to new connections.
+    public var id: NodeID { NodeID(high: 7 + state.withLock { $0.replacements }, low: UInt64(address.port)) }
+
+    /// Becomes another node of the same name at the same address.
+    public func replace() async {
+        state.withLock { $0.replacements += 1 }
+        await dropConnections()
+    }
 
     /// How many connections are open.
     public var connectionCount: Int { state.withLock { $0.connections.count } }

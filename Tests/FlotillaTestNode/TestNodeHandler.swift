@@ -81,9 +81,7 @@ final class TestNodeHandler: ChannelInboundHandler {
         }
         var buffer = ByteBuffer()
         buffer.writeFrame(.welcome) { buffer in
-            let number = UInt64(node.address.port)
-            let identity = Hello.Node(
-                id: NodeID(high: 7, low: number), name: node.name, incarnation: Incarnation(1), address: node.address)
+            let identity = Hello.Node(id: node.id, name: node.name, incarnation: Incarnation(1), address: node.address)
             Hello(role: .server(identity)).encode(into: &buffer)
         }
         context.writeAndFlush(wrapOutboundOut(buffer), promise: nil)

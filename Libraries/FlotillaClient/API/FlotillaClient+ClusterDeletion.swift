@@ -35,11 +35,16 @@ extension FlotillaClient {
     /// Turns `unknownCluster` into `unreachable` if the cluster may be on nodes that are silent.
     package func doubting(_ error: FlotillaError, about name: ClusterName) async -> FlotillaError {
         guard error.code == .unknownCluster else { return error }
-        // The closure has no failure to report.
-        let isHidden = try? await onLoop { core, complete in
-            complete(.success(core.mayBeOnSilentNodes(core.cluster(name))))
+        var isHidden = true
+        do {
+            let roster = try await roster(deadline(nil))
+            isHidden = try await onLoop { core, complete in
+                complete(.success(core.mayBeOnSilentNodes(core.cluster(name), roster: roster)))
+            }
+        } catch {
+            // Without the roster, nobody knows which disks are silent.
         }
-        guard isHidden != false else { return error }
+        guard isHidden else { return error }
         return FlotillaError(.unreachable, "nobody knows whether there is such a cluster: \(error.message)")
     }
 

@@ -5,7 +5,8 @@ extension FlotillaClient {
     /// Has all nodes forget a node that will never return. They don't connect to it, list it or wait for it any more.
     ///
     /// This is refused while the node is up or has a member of any cluster. It is also refused unless the node was
-    /// decommissioned or its disk was replaced: it may have clusters that no other node knows. If the node returns after
+    /// decommissioned or its disk was replaced: it may have clusters that no other node knows. After a decommission all
+    /// other nodes must answer, since any of them may know that it was cancelled. If the node returns after
     /// all, it serves nothing until it is started with an empty data directory. If a node has come back with a new disk,
     /// only its old identity is forgotten.
     ///
@@ -41,16 +42,7 @@ extension FlotillaClient {
         if nodes.isEmpty, let refusal { throw refusal }
         let roster = try await roster(deadline) ?? Roster()
         for isTrial in [true, false] {
-            if !isTrial, !isForced, nodes.contains(where: { roster[$0]?.mark.mayHaveServers == true }) {
-                let advice =
-                    connected.contains { $0.node.name == name }
-                    ? "It runs with a new disk: run 'flotilla node rebuild \(name)'"
-                    : "Start it and run 'flotilla node decommission \(name)'. If it is gone for good, add --force"
-                throw FlotillaError(
-                    .refused,
-                    "node \(name) has not shown that it is empty, and may have clusters that no answering node knows. "
-                        + advice)
-            }
+            if !isTrial, !isForced { try checkIsEmpty(name, nodes, roster, connected: connected.map(\.node)) }
             for address in addresses {
                 let request = ClientRequest.forgetNode(
                     name, nodes.sorted(), isTrial: isTrial, timeoutMilliseconds: deadline.millisecondsLeft)
@@ -63,6 +55,32 @@ extension FlotillaClient {
             complete(.success(()))
         }
         return roster.withoutRoster(silent.filter { $0.name != name })
+    }
+
+    /// Throws unless the roster proves that these identities of a node have no servers.
+    private func checkIsEmpty(
+        _ name: NodeName, _ identities: Set<NodeID>, _ roster: Roster, connected: [Hello.Node]
+    ) throws(FlotillaError) {
+        let marks = identities.compactMap { roster[$0]?.mark }
+        if marks.contains(where: \.mayHaveServers) {
+            let advice =
+                connected.contains { $0.name == name }
+                ? "It runs with a new disk: run 'flotilla node rebuild \(name)'"
+                : "Start it and run 'flotilla node decommission \(name)'. If it is gone for good, add --force"
+            throw FlotillaError(
+                .refused,
+                "node \(name) has not shown that it is empty, and may have clusters that no answering node knows. "
+                    + advice)
+        }
+        let silent = roster.nodes.filter { row in
+            row.mark.mayHaveServers && !connected.contains { $0.name == row.name }
+        }
+        guard marks.contains(.empty), !silent.isEmpty else { return }
+        throw FlotillaError(
+            .refused,
+            "the decommission of node \(name) may have been cancelled at a node that does not answer: "
+                + "\(Set(silent.map(\.name.description)).sorted().joined(separator: ", ")). Wait for it, or add --force"
+        )
     }
 
     private func ask(

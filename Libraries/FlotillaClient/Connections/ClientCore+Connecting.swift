@@ -91,6 +91,34 @@ extension ClientCore {
 
     func connection(_ connection: NodeConnection, welcomedBy node: Hello.Node) {
         guard let link = link(of: connection) else { return }
+        guard let earlier = link.lastNode, earlier != node.id, !endpoints.contains(link.key.address) else {
+            return use(connection, to: node, for: link)
+        }
+        checkFleet(of: connection, formerly: earlier) { self.use(connection, to: node, for: link) }
+    }
+
+    /// Calls back if a new node at a known address belongs to the fleet, and closes the connection if not. Addresses are
+    /// used again. The roster of a successor has the earlier node, or the node of an endpoint.
+    private func checkFleet(of connection: NodeConnection, formerly earlier: NodeID, then use: @escaping () -> Void) {
+        let limit = configuration.connectTimeout.timeAmount
+        let timer = eventLoop.assumeIsolated().scheduleTask(in: limit) {
+            connection.close(FlotillaError(.unreachable, "connected, but no roster came in time"))
+        }
+        connection.send(
+            PendingRequest(request: .fleet(.readRoster), deadline: .now() + limit) { answer in
+                timer.cancel()
+                guard self.link(of: connection) != nil else { return }
+                // A node of an earlier release has no roster. An unused one may not have met the others yet.
+                guard case .success(.fleet(.roster(let roster))) = answer, roster.nodes.contains(where: \.isUsed)
+                else { return use() }
+                let known = self.links.filter { self.endpoints.contains($0.key.address) }.compactMap(\.lastNode)
+                if (known + [earlier]).contains(where: { roster[$0] != nil }) { return use() }
+                connection.close(FlotillaError(.unreachable, "a node of another fleet has this address"))
+            })
+    }
+
+    private func use(_ connection: NodeConnection, to node: Hello.Node, for link: NodeLink) {
+        link.lastNode = node.id
         logger.debug("connected", metadata: ["node": "\(node.name)", "address": "\(link.key.address)"])
         counters.connectionsOpened += 1
         link.state = .ready(connection)

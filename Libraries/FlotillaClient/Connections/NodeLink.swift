@@ -24,6 +24,8 @@ final class NodeLink {
     let key: LinkKey
     var state = State.idle
     var backOff: BackOff
+    /// The node that was last connected here; `nil` before the first one.
+    var lastNode: NodeID?
     /// Whether the node is sending its list of nodes, and when it has last sent one.
     var isListingNodes = false
     var nodesListedAt: NIODeadline?

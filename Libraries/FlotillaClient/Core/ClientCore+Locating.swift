@@ -175,8 +175,16 @@ extension ClientCore {
     }
 
     /// Whether so many nodes of the fleet are silent that they may have a majority of a cluster of three.
-    func mayBeOnSilentNodes(_ cluster: ClusterRoute) -> Bool {
-        !isOwnStore(cluster) && Set(silentNodes.compactMap(\.name)).count > 1
+    ///
+    /// - Parameter roster: shows the nodes that run without their earlier disks. These disks are silent, too.
+    func mayBeOnSilentNodes(_ cluster: ClusterRoute, roster: Roster? = nil) -> Bool {
+        let earlierDisks = roster?.nodes.filter { row in
+            let namesakes = connectedNodes.map(\.node).filter { $0.name == row.name }
+            return row.isUsed && row.mark.mayHaveServers && !namesakes.isEmpty
+                && !namesakes.contains { $0.id == row.id }
+        }
+        let names = silentNodes.compactMap(\.name) + (earlierDisks ?? []).map(\.name)
+        return !isOwnStore(cluster) && Set(names).count > 1
     }
 
     /// Fails everything that waits for a cluster.

@@ -49,7 +49,7 @@ extension Kernel {
             if node == identity.id {
                 current.members[position].address = identity.address
             } else if let peer = peersByID[node] {
-                current.members[position].address = peer.address
+                current.members[position].address = peer.addressForClients
             }
         }
         return current
@@ -74,10 +74,7 @@ extension Kernel {
             guard name != identity.name else { return NodePage.Node(name: name, address: identity.address) }
             // If none was heard since the start, any of them may be the current one.
             let peer = known[name].flatMap { currentNode(of: $0) ?? $0.last }
-            guard let peer else { return nil }
-            // A client would take a node of another fleet for this one. Port 0 leads nowhere.
-            let port = peer.isStranger && !peer.isUp ? 0 : peer.address.port
-            return NodePage.Node(name: name, address: NodeAddress(host: peer.address.host, port: port))
+            return peer.map { NodePage.Node(name: name, address: $0.addressForClients) }
         }
         return NodePage(nodes: page, more: names.count > page.count)
     }

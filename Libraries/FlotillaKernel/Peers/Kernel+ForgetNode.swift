@@ -64,7 +64,10 @@ extension Kernel {
         let rest = clusters.count > Self.namedClusters ? " and \(clusters.count - Self.namedClusters) more" : ""
         return FlotillaError(
             .refused,
-            "node \(name) still has a member of \(list)\(rest): remove it first (flotilla member remove CLUSTER@\(name))"
+            "node \(name) still has a member of \(list)\(rest): "
+                + (isUp(name)
+                    ? "have it replaced first (flotilla node rebuild \(name))"
+                    : "move it first (flotilla node decommission \(name)), or remove it (flotilla member remove CLUSTER@\(name))")
         )
     }
 

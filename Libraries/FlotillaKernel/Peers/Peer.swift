@@ -14,6 +14,8 @@ final class Peer {
     /// Why a node of another fleet was refused that has answered at its address since it last connected.
     var refusalOfStranger: String?
     var isStranger: Bool { refusalOfStranger != nil }
+    /// The address that clients are told. They would take a node of another fleet for this one, and port 0 leads nowhere.
+    var addressForClients: NodeAddress { isStranger && !isUp ? NodeAddress(host: address.host, port: 0) : address }
     /// How often the node was started.
     var incarnation = Incarnation(0)
     /// The start of this incarnation, from the node's hello; `nil` until one has come.

@@ -58,6 +58,10 @@ import Testing
         try giveAddressOfSecond(to: try addUsedNode("n2"))
         fleet.run(milliseconds: 4_000)
         #expect(listedPorts() == ["n1": 1, "n2": 0])
+        guard case .nodeOverview(let overview)? = fleet.ask(.overview(after: nil, limit: 1), at: 1) else {
+            throw FlotillaError(.internalError, "no overview")
+        }
+        #expect(overview.peers.map(\.address.port) == [0])
     }
 
     @Test func `clients are not told of a configured peer that belongs to another fleet`() throws {

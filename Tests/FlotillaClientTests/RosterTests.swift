@@ -1,0 +1,75 @@
+import FlotillaTestNode
+import FlotillaWire
+import Testing
+
+@testable import FlotillaClient
+
+/// What a client concludes from the roster of a fleet.
+@Suite(.timeLimit(.minutes(1))) struct RosterTests {
+    private let roster = Counted(Roster())
+
+    private func row(_ node: TestNode, id: NodeID? = nil, _ mark: NodeMark = .active) -> Roster.Node {
+        var row = Roster.Node(id: id ?? node.id, name: node.name, address: node.address)
+        (row.isUsed, row.zone, row.mark, row.markCount) = (true, "", mark, 1)
+        return row
+    }
+
+    private func show(_ rows: Roster.Node...) { roster.change { $0 = Roster(rows) } }
+
+    /// Nodes that show the roster, and would forget the last of them.
+    private func withNodes(_ count: Int, endpoints: Int, _ body: (Bench) async throws -> Void) async throws {
+        let scripts = { (cluster: TestCluster) -> [TestNode.Script] in
+            let last = cluster.nodes[count - 1].id
+            let script: TestNode.Script = { [roster] received in
+                switch received {
+                case .request(.fleet(.readRoster)): [.respond(.fleet(.roster(roster.value)))]
+                case .request(.forgetNode(_, let nodes, _, _)): [.respond(nodes.isEmpty ? .identities([last]) : .done)]
+                case .request(.rebuildNode): [.respond(.done)]
+                default: []
+                }
+            }
+            return cluster.nodes.map { _ in script }
+        }
+        try await Bench.with(nodes: count, endpoints: endpoints, scripts: scripts, body)
+    }
+
+    @Test(arguments: [true, false])
+    func `a new node at a known address is used only if it belongs to the fleet`(belongs: Bool) async throws {
+        try await withNodes(2, endpoints: 1) { bench in
+            let (client, node) = (bench.client, bench.nodes[1])
+            func ask() async throws {
+                _ = try await client.send(.rebuildNode(node.name), to: node.address, client.deadline(.seconds(2)))
+            }
+            try await ask()
+            let earlier = row(node)
+            await node.replace()
+            if belongs { show(row(node), earlier) } else { show(row(node)) }
+            try await bench.clientHas { core, _ in core.link(node.address, lane: 0).connection == nil }
+            #expect(await code(ask) == (belongs ? nil : .unreachable))
+            let asked = node.received.count { if case .request(.rebuildNode) = $0 { true } else { false } }
+            #expect(asked == (belongs ? 2 : 1))
+        }
+    }
+
+    @Test(arguments: [NodeMark.active, .replaced])
+    func `an unknown cluster may be on two disks that are not mounted`(mark: NodeMark) async throws {
+        try await withNodes(2, endpoints: 2) { bench in
+            let earlier = bench.nodes.map { row($0, id: NodeID(high: 1, low: $0.id.low), mark) }
+            show(row(bench.nodes[0]), row(bench.nodes[1]), earlier[0], earlier[1])
+            _ = try await bench.client.nodes()
+            let error = await bench.client.doubting(FlotillaError(.unknownCluster, "none"), about: bench.cluster.name)
+            #expect(error.code == (mark == .active ? .unreachable : .unknownCluster))
+        }
+    }
+
+    @Test func `an empty node is not forgotten while a silent one may know that it has members again`() async throws {
+        try await withNodes(3, endpoints: 1) { bench in
+            let (first, silent, empty) = (bench.nodes[0], bench.nodes[1], bench.nodes[2])
+            show(row(first), row(silent), row(empty, .empty))
+            #expect(await code { try await bench.client.forgetNode(empty.name) } == .refused)
+            #expect(await code { try await bench.client.forgetNode(empty.name, isForced: true) } == nil)
+            show(row(first), row(silent, .empty), row(empty, .empty))
+            #expect(await code { try await bench.client.forgetNode(empty.name) } == nil)
+        }
+    }
+}
