@@ -9,10 +9,11 @@ import Testing
 /// When a command stops waiting for the new member of a move, here the one on n3.
 @Suite(.timeLimit(.minutes(1))) struct NewMemberWatchTests {
     /// What the watch says when the servers on some nodes have these states.
-    private func trouble(_ states: [Int: String]) async throws -> String? {
+    private func trouble(_ states: [Int: String], isFull: Bool = false) async throws -> String? {
         var found: String?
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
             fleet.change("kv") { for (number, state) in states { $0.states[$0.members[number - 1]] = state } }
+            if isFull { fleet.change("kv") { $0.full = [$0.members[2]] } }
             let client = try await FlotillaClient.connect(to: fleet.nodes.map(\.address))
             let list = try await client.cluster(try ClusterName("kv"), of: Counter.self).members()
             var watch = NewMemberWatch(client: client, patience: .zero)
@@ -24,6 +25,10 @@ import Testing
 
     @Test func `a member that catches up is waited for`() async throws {
         #expect(try await trouble([3: "promotable"]) == nil)
+    }
+
+    @Test func `a full disk takes no copy`() async throws {
+        #expect(try await trouble([3: "promotable"], isFull: true) == "the disk of node n3 is full")
     }
 
     @Test func `a halted leader sends it nothing`() async throws {

@@ -141,6 +141,17 @@ import Testing
         }
     }
 
+    @Test(arguments: [false, true])
+    func `a shrink fails if another survivor is shrunk at the same time`(hasRival: Bool) async throws {
+        try await PretendedFleet.with(5, ["kv": [3, 1, 2, 4, 5]]) { fleet in
+            for number in 3...5 { await fleet.stop(number) }
+            if hasRival { fleet.change("kv") { $0.rivals = [$0.members[2]] } }
+            let ran = await fleet.run("server", "shrink", "kv@n1", "--yes")
+            #expect(ran.exitCode == (hasRival ? 3 : 0), "\(ran)")
+            #expect(ran.errors.contains("kv@n2 was shrunk at the same time") == hasRival, "\(ran)")
+        }
+    }
+
     @Test func `a cluster whose member is being replaced is not small`() async throws {
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
             fleet.change("kv") { $0.states[$0.members[2]] = "promotable" }

@@ -17,6 +17,12 @@ final class PretendedFleet: Sendable {
         var missing: Set<NodeName> = []
         /// The states of members that neither lead nor follow.
         var states: [NodeName: String] = [:]
+        /// Nodes whose disks are full.
+        var full: Set<NodeName> = []
+        /// Nodes whose members take themselves for the only voter.
+        var alone: Set<NodeName> = []
+        /// The nodes on which other operators shrink the cluster at the moment when somebody does.
+        var rivals: Set<NodeName> = []
     }
 
     let nodes: [TestNode]
@@ -130,6 +136,11 @@ final class PretendedFleet: Sendable {
                 return .error(FlotillaError(.notLeader, "another member leads"))
             }
             return answer(to: request, &clusters[place])
+        case .controlServer(let name, .shrink, _):
+            for place in clusters.indices where clusters[place].name == name {
+                clusters[place].alone = clusters[place].rivals.union([node])
+            }
+            return .done
         case .fleet: return .error(FlotillaError(.unsupported, "these nodes keep no roster"))
         default: return .done
         }
@@ -169,7 +180,7 @@ final class PretendedFleet: Sendable {
             node: Hello.Node(
                 id: NodeID(high: 7, low: UInt64(address(node).port)), name: node, incarnation: Incarnation(1),
                 address: address(node)),
-            values: [],
+            values: [NamedValue("wal_disk_full", clusters.contains { $0.full.contains(node) } ? 1 : 0)],
             peers: nodes.filter { $0.name != node }.map {
                 NodeOverview.Peer(name: $0.name, address: $0.address, isUp: !down.contains($0.name), values: [])
             },
@@ -184,7 +195,8 @@ final class PretendedFleet: Sendable {
             state: cluster.states[node] ?? (cluster.leader == node ? "leader" : "follower"),
             leader: ServerID(cluster: cluster.name, node: cluster.leader), note: "",
             values: [
-                NamedValue("voters", UInt64(cluster.members.count)), NamedValue("commit_index", 10_000),
+                NamedValue("voters", cluster.alone.contains(node) ? 1 : UInt64(cluster.members.count)),
+                NamedValue("commit_index", 10_000),
                 NamedValue("last_index", 10_000), NamedValue("durable_index", 10_000 - (cluster.behind[node] ?? 0)),
                 NamedValue("applied_index", 10_001),
             ])

@@ -35,6 +35,9 @@ struct ShrinkCommand: ControlCommand {
                     ControlFailure.refused, "nothing was done: \(objection). To shrink anyway, add --force")
             }
             try await client.shrinkCluster(to: server, uid: survivors.chosen.uid)
+            do { try await checkIsAlone(survivors, client) } catch let error as FlotillaError {
+                throw ControlFailure(error).following("\(server) is made the only member")
+            }
         }
         if yes { try context.show("alone", server, as: global.output) }
     }
@@ -55,6 +58,19 @@ struct ShrinkCommand: ControlCommand {
             guard survivors.leader != nil, !survivors.areMajority, .now < end else { return survivors }
             // A pause between two questions.
             try await Task.sleep(for: .milliseconds(100))
+        }
+    }
+
+    /// Throws if another survivor was shrunk at the same time. Each command looks after its own shrink, so at least one of
+    /// two sees the other.
+    private func checkIsAlone(_ survivors: Survivors, _ client: FlotillaClient) async throws {
+        for other in survivors.others where other["voters"] != 1 {
+            let now = try await client.overview(of: other.id.node).servers.first { $0.uid == other.uid }
+            guard let now, now["voters"] == 1, now.state != "removed" else { continue }
+            throw ControlFailure(
+                ControlFailure.unknown,
+                "\(now.id) was shrunk at the same time, and both take commands. Delete one at once (flotilla server delete)"
+            )
         }
     }
 
@@ -90,6 +106,8 @@ struct Survivors {
         self.chosen = chosen
         all = servers.filter { $0.state != "lost" }.sorted { $0.id < $1.id }
     }
+
+    var others: [NodeOverview.Server] { all.filter { $0.uid != chosen.uid } }
 
     var leader: NodeOverview.Server? { all.first { $0.state == "leader" } }
 

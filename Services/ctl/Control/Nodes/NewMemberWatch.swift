@@ -18,7 +18,11 @@ struct NewMemberWatch {
 
     /// The member's server, as its node shows it; `nil` if it has none.
     func server(_ new: Member) async throws -> NodeOverview.Server? {
-        try await client.overview(of: new.id.node).servers.first { $0.uid == new.uid && $0.state != "lost" }
+        Self.server(new, in: try await client.overview(of: new.id.node))
+    }
+
+    private static func server(_ new: Member, in overview: NodeOverview) -> NodeOverview.Server? {
+        overview.servers.first { $0.uid == new.uid && $0.state != "lost" }
     }
 
     /// Why the move won't end; `nil` while it may.
@@ -27,11 +31,14 @@ struct NewMemberWatch {
         guard nextCheck <= .now else { return nil }
         nextCheck = .now + patience
         let node = new.id.node
-        let found: NodeOverview.Server?
-        do { found = try await server(new) } catch let error as FlotillaError {
+        let overview: NodeOverview
+        do { overview = try await client.overview(of: node) } catch let error as FlotillaError {
             return "node \(node) does not answer: \(error.message)"
         }
-        guard let found else { return "node \(node) has not taken the new member; its log may say why" }
+        if overview.values.contains(NamedValue("wal_disk_full", 1)) { return "the disk of node \(node) is full" }
+        guard let found = Self.server(new, in: overview) else {
+            return "node \(node) has not taken the new member; its log may say why"
+        }
         if found.state == "halted" || found.state == "stopped" { return "\(new.id) is \(found.state) \(found.note)" }
         // If the leader is silent, the next request for the members fails or finds another one.
         let leader = try? await client.overview(of: list.leader.node).servers.first { $0.id == list.leader }

@@ -18,7 +18,8 @@ extension NodeCommand {
         var to: String?
         @Option(help: ArgumentHelp("How many clusters are moved at a time.", valueName: "number")) var parallel = 4
         @Flag(help: "Only print what would be moved.") var dryRun = false
-        @Flag(help: "Have the node take members again. Those that were moved stay where they are.") var cancel = false
+        @Flag(help: "Have the node take members again. Moves that have begun are finished, and none is undone.")
+        var cancel = false
         @OptionGroup var global: GlobalOptions
 
         /// How often the clusters are listed. Another command may have placed a member while the node was being marked.

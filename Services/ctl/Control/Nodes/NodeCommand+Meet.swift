@@ -9,7 +9,7 @@ extension NodeCommand {
             discussion: """
                 Nodes refuse each other if both fleets have had servers and have a node of the same name: most likely an \
                 address is wrong. Use this command if they do belong together. It can't be undone, and fails while a name is up \
-                in both fleets.
+                in both fleets. Of two nodes with one name, never start the second one again.
                 """)
 
         @OptionGroup var target: Target
