@@ -158,7 +158,10 @@ struct Archiver: Service {
             // Nothing can be read of a cluster without a running member.
             let (all, answered) = (list.clusters.filter { list.presence(of: $0.id) == .running }, list.nodes)
             let wanted = all.filter { configuration.clusters?.contains($0.name) ?? true }
+            let shared = Dictionary(grouping: wanted, by: \.name).filter { $0.value.count > 1 }.keys.sorted()
+            for name in shared { logger.warning("several clusters are named \(name), and at most one is archived") }
             counters.update {
+                for _ in shared { $0.failures += 1 }
                 $0.lastPass = Date.now.timeIntervalSince1970
                 $0.clusters = wanted.count
             }
