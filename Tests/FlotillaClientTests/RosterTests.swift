@@ -19,11 +19,16 @@ import Testing
     /// Nodes that show the roster, and would forget the last of them.
     private func withNodes(_ count: Int, endpoints: Int, _ body: (Bench) async throws -> Void) async throws {
         let scripts = { (cluster: TestCluster) -> [TestNode.Script] in
-            let last = cluster.nodes[count - 1].id
+            let last = cluster.nodes[count - 1].name
             let script: TestNode.Script = { [roster] received in
                 switch received {
                 case .request(.fleet(.readRoster)): [.respond(.fleet(.roster(roster.value)))]
-                case .request(.forgetNode(_, let nodes, _, _)): [.respond(nodes.isEmpty ? .identities([last]) : .done)]
+                case .request(.forgetNode(_, let nodes, _, _)):
+                    [
+                        .respond(
+                            nodes.isEmpty ? .identities(roster.value.nodes.filter { $0.name == last }.map(\.id)) : .done
+                        )
+                    ]
                 case .request(.rebuildNode): [.respond(.done)]
                 default: []
                 }
@@ -59,6 +64,15 @@ import Testing
             _ = try await bench.client.nodes()
             let error = await bench.client.doubting(FlotillaError(.unknownCluster, "none"), about: bench.cluster.name)
             #expect(error.code == (mark == .active ? .unreachable : .unknownCluster))
+        }
+    }
+
+    @Test func `the refusal to forget an empty node names its earlier disk`() async throws {
+        try await withNodes(2, endpoints: 1) { bench in
+            let empty = bench.nodes[1]
+            show(row(bench.nodes[0]), row(empty, .empty), row(empty, id: NodeID(high: 1, low: 1)))
+            let error = await #expect(throws: FlotillaError.self) { try await bench.client.forgetNode(empty.name) }
+            #expect(error?.message.contains("an earlier disk") == true)
         }
     }
 

@@ -6,7 +6,7 @@ extension FlotillaClient {
     ///
     /// This is refused while the node is up or has a member of any cluster. It is also refused unless the node was
     /// decommissioned or its disk was replaced: it may have clusters that no other node knows. After a decommission all
-    /// other nodes must answer, since any of them may know that it was cancelled. If the node returns after
+    /// nodes that are not empty must answer, since any of them may know that it was cancelled. If the node returns after
     /// all, it serves nothing until it is started with an empty data directory. If a node has come back with a new disk,
     /// only its old identity is forgotten.
     ///
@@ -66,7 +66,9 @@ extension FlotillaClient {
             let advice =
                 connected.contains { $0.name == name }
                 ? "It runs with a new disk: run 'flotilla node rebuild \(name)'"
-                : "Start it and run 'flotilla node decommission \(name)'. If it is gone for good, add --force"
+                : marks.contains(.empty)
+                    ? "That concerns an earlier disk of it. If this disk is gone for good, add --force"
+                    : "Start it and run 'flotilla node decommission \(name)'. If it is gone for good, add --force"
             throw FlotillaError(
                 .refused,
                 "node \(name) has not shown that it is empty, and may have clusters that no answering node knows. "
