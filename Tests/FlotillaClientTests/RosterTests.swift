@@ -56,6 +56,26 @@ import Testing
         }
     }
 
+    @Test(arguments: [FlotillaError.Code.busy, .unsupported, .forbidden])
+    func `a new node at a known address is not used while it fails to show its roster`(
+        answer: FlotillaError.Code
+    ) async throws {
+        try await withNodes(2, endpoints: 1) { bench in
+            let (client, node) = (bench.client, bench.nodes[1])
+            func ask() async throws {
+                _ = try await client.send(.rebuildNode(node.name), to: node.address, client.deadline(.seconds(2)))
+            }
+            try await ask()
+            node.follow { received in
+                guard case .request(let request) = received else { return [] }
+                return [.respond(request == .fleet(.readRoster) ? .error(FlotillaError(answer, "no")) : .done)]
+            }
+            await node.replace()
+            try await bench.clientHas { core, _ in core.link(node.address, lane: 0).connection == nil }
+            #expect(await code(ask) == (answer == .busy ? .unreachable : nil))
+        }
+    }
+
     @Test(arguments: [NodeMark.active, .replaced])
     func `an unknown cluster may be on two disks that are not mounted`(mark: NodeMark) async throws {
         try await withNodes(2, endpoints: 2) { bench in

@@ -108,6 +108,10 @@ extension ClientCore {
             PendingRequest(request: .fleet(.readRoster), deadline: .now() + limit) { answer in
                 timer.cancel()
                 guard self.link(of: connection) != nil else { return }
+                // A node that checks rights has accepted the client's certificate. Other errors prove nothing.
+                if case .failure(let error) = answer, error.code != .unsupported, error.code != .forbidden {
+                    return connection.close(FlotillaError(.unreachable, "its roster can't be read: \(error.message)"))
+                }
                 // A node of an earlier release has no roster. An unused one may not have met the others yet.
                 guard case .success(.fleet(.roster(let roster))) = answer, roster.nodes.contains(where: \.isUsed)
                 else { return use() }
