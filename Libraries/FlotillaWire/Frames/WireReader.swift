@@ -5,6 +5,8 @@ import NIOCore
 /// Bytes left over at the end of a message are no error: a newer minor version may have added fields there.
 public struct WireReader: Sendable {
     @usableFromInline var unread: ByteBuffer
+    /// Whether the bytes are a command that was appended before format level 1. It must be read as it was then.
+    package var isOfUncheckedEntry = false
 
     /// A reader of the buffer's readable bytes.
     @inlinable
