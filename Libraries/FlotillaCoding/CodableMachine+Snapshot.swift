@@ -30,7 +30,8 @@ extension CodableMachine {
             // Neither is there twice.
             pieces[index] = ByteBuffer()
         }
-        self = try CodedValue.read(Self.self, from: bytes)
+        self = try CodedValue.read(
+            Self.self, from: bytes, adviceIfMissing: "Make the field optional, or go back to the earlier code")
     }
 }
 

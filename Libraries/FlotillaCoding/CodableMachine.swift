@@ -19,6 +19,8 @@ import NIOCore
 /// }
 /// ```
 ///
+/// `apply` may return nothing. Its reply is then `NoReply`.
+///
 /// New code must be able to read old logs and snapshots. So never rename a field or a case, never remove any of a command, and
 /// make fields optional that you add later.
 public protocol CodableMachine: WholeSnapshotMachine, FlotillaCodable where Command: FlotillaCodable {

@@ -1,6 +1,7 @@
 /// Where the fields of a container are.
 struct FieldPlaces {
-    private let start: Int
+    /// Where the container starts.
+    let start: Int
     private let count: Int
     /// How far behind `start` each field is. Most types have no more, and then nothing is allocated for them.
     private var near = SIMD8<UInt32>()
@@ -10,7 +11,7 @@ struct FieldPlaces {
         self.start = start
         var position = start
         let (kind, number) = try source.head(&position)
-        guard kind == .map else { throw source.mismatch("fields expected, \(kind) found") }
+        guard kind == .map else { throw source.mismatch(expected: "fields", at: start) }
         count = Int(number)
         guard count <= near.scalarCount, source.bytes.count <= Int(UInt32.max) else {
             far = try FarPlaces(source, at: position, count: count)

@@ -11,8 +11,11 @@ import NIOCore
 /// fields, and commands stay in logs. So never remove or rename anything of a command, and make fields optional that you add later.
 ///
 /// Equal values give equal bytes, sets and dictionaries included. If your own `encode(to:)` writes another collection that has no
-/// order, it must sort it. Numbers and strings keep their bits: 0.0 and -0.0 are equal but have different bytes, and so have two
+/// order, it must sort it. A wrapper that is generic, or whose file does not import this module, must pass a set or a dictionary to
+/// `singleValueContainer()` and not call its `encode(to:)`. Numbers and strings keep their bits: 0.0 and -0.0 are equal but have different bytes, and so have two
 /// spellings of one character.
+///
+/// A field of type `T??` keeps `.some(nil)`. Outside a field, as in a list or as a whole reply, `Codable` reads it as `nil`.
 ///
 /// If `encode(to:)` throws, or the value is nested in more than 64 levels, it gets bytes that no reader accepts. The caller then
 /// gets the error `malformed`.
@@ -75,18 +78,25 @@ enum CodedValue {
         from reader: inout WireReader, strictly: Bool
     ) throws(WireError) -> Value {
         var length = 0
+        let isOld = reader.isOfUncheckedEntry
         let value = try reader.rest.withUnsafeReadableBytes { (bytes) throws(WireError) in
-            try read(Value.self, from: bytes, strictly: strictly, length: &length)
+            try read(Value.self, from: bytes, strictly: strictly, takesNullForAbsent: isOld, length: &length)
         }
         _ = try reader.slice(length)
         return value
     }
 
     /// Reads the value that is all there is in some bytes.
-    static func read<Value: Decodable>(_ type: Value.Type, from bytes: [UInt8]) throws(WireError) -> Value {
+    ///
+    /// - Parameter adviceIfMissing: what the error tells people to do if a field is missing.
+    static func read<Value: Decodable>(
+        _ type: Value.Type, from bytes: [UInt8], adviceIfMissing: String? = nil
+    ) throws(WireError) -> Value {
         var length = 0
         let value = try bytes.withUnsafeBytes { bytes in
-            Result { () throws(WireError) in try read(type, from: bytes, strictly: false, length: &length) }
+            Result { () throws(WireError) in
+                try read(type, from: bytes, strictly: false, adviceIfMissing: adviceIfMissing, length: &length)
+            }
         }.get()
         guard length == bytes.count else {
             throw WireError(.malformed, "\(bytes.count - length) bytes behind the value")
@@ -99,26 +109,24 @@ enum CodedValue {
     /// - Parameter length: is set to how many bytes the value takes. A pair of both would cost more than the value: the type of
     ///   the pair is looked up each time.
     private static func read<Value: Decodable>(
-        _ type: Value.Type, from bytes: UnsafeRawBufferPointer, strictly: Bool, length: inout Int
+        _ type: Value.Type, from bytes: UnsafeRawBufferPointer, strictly: Bool, takesNullForAbsent: Bool = false,
+        adviceIfMissing: String? = nil, length: inout Int
     ) throws(WireError) -> Value {
         guard bytes.starts(with: mark) else {
-            throw WireError(.malformed, "no \(type) that Codable has written: another codec may have")
+            throw WireError(.malformed, "\(type) can't be read: another codec than Codable wrote the bytes")
         }
         let rest = UnsafeRawBufferPointer(rebasing: bytes[mark.count...])
         var check = ItemCheck(rest)
         let end = try check.end(of: 0)
         length = mark.count + end
         let source = ValueSource(
-            UnsafeRawBufferPointer(rebasing: rest[..<end]), unread: strictly ? check.partCount : nil)
+            UnsafeRawBufferPointer(rebasing: rest[..<end]), unread: strictly ? check.partCount : nil,
+            takesNullForAbsent: takesNullForAbsent)
         defer { source.close() }
         do {
             let value = try source.value(type, at: 0)
-            guard source.unread == 0 else {
-                throw WireError(.malformed, "\(source.unread) fields or values are not known to \(type)")
-            }
+            guard source.unread == 0 else { throw source.explainUnread(by: type) }
             return value
-        } catch let error as WireError { throw error } catch {
-            throw WireError(.malformed, "no \(type): \(error.plainText)")
-        }
+        } catch { throw source.explain(error, reading: type, adviceIfMissing: adviceIfMissing) }
     }
 }

@@ -11,7 +11,7 @@ struct ListDecoder: UnkeyedDecodingContainer {
         self.source = source
         position = start
         let (kind, number) = try source.head(&position)
-        guard kind == .list || kind == .bytes else { throw source.mismatch("a list expected, \(kind) found") }
+        guard kind == .list || kind == .bytes else { throw source.mismatch(expected: "a list", at: start) }
         total = Int(number)
         isOfBytes = kind == .bytes
     }
@@ -29,11 +29,9 @@ struct ListDecoder: UnkeyedDecodingContainer {
     /// A value that can't be read stays the next one: it may be of another type.
     mutating func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
         let end = try endOfNext()
-        do {
-            let value = isOfBytes ? try byte(as: type) : try source.value(type, at: position)
-            leave(for: end)
-            return value
-        } catch { throw error.inside(ListIndex(intValue: currentIndex)) }
+        let value = isOfBytes ? try byte(as: type) : try source.value(type, at: position)
+        leave(for: end)
+        return value
     }
 
     mutating func nestedContainer<Inner: CodingKey>(
@@ -45,7 +43,7 @@ struct ListDecoder: UnkeyedDecodingContainer {
     }
 
     mutating func superDecoder() throws -> any Decoder {
-        guard !isOfBytes else { throw source.mismatch("a value expected, a byte found") }
+        guard !isOfBytes else { throw source.mismatch("expected a value, found a byte") }
         let end = try endOfNext()
         defer { leave(for: end) }
         return ValueDecoder(source: source, start: position)
@@ -64,16 +62,8 @@ struct ListDecoder: UnkeyedDecodingContainer {
 
     private func byte<Value>(as type: Value.Type) throws -> Value {
         guard type == UInt8.self, position < source.bytes.count else {
-            throw source.mismatch("\(type) expected, a byte found")
+            throw source.mismatch("expected \(type), found a byte")
         }
         return same(source.bytes[position])
     }
-}
-
-/// Where in a list something went wrong.
-struct ListIndex: CodingKey {
-    var intValue: Int?
-    var stringValue: String { intValue.map { "\($0)" } ?? "" }
-    init(intValue: Int) { self.intValue = intValue }
-    init?(stringValue: String) { intValue = Int(stringValue) }
 }

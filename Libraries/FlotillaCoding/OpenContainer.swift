@@ -24,7 +24,7 @@ struct OpenContainer {
     static let none = -1
 
     /// The type whose value it is.
-    let type: any Any.Type
+    var type: any Any.Type
     var kind = Kind.nothing
     /// How many values it has; of a map, how many fields.
     var count = 0
@@ -49,18 +49,4 @@ struct Element {
     var inner = OpenContainer.none
     /// Whether the bytes are no values, but each stands for a number.
     var isRaw = false
-}
-
-/// What `Codable` writes in the order in which it happens to be in memory, which differs from process to process.
-protocol Unordered {
-    static var kindOfList: OpenContainer.Kind { get }
-}
-
-extension Set: Unordered {
-    static var kindOfList: OpenContainer.Kind { .set }
-}
-
-/// Only where the keys are neither texts nor numbers: otherwise it is written as fields.
-extension Dictionary: Unordered {
-    static var kindOfList: OpenContainer.Kind { .pairs }
 }

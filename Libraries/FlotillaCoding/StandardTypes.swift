@@ -1,6 +1,12 @@
 import FlotillaMachine
 import FlotillaWire
 
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
 // What commands, replies, queries and answers often are, by themselves or in a list.
 
 extension Bool: FlotillaCodable {}
@@ -9,6 +15,10 @@ extension Int: FlotillaCodable {}
 extension String: FlotillaCodable {}
 extension UInt8: FlotillaCodable {}
 extension UInt64: FlotillaCodable {}
+
+extension Data: FlotillaCodable {}
+extension Date: FlotillaCodable {}
+extension UUID: FlotillaCodable {}
 
 /// By itself it has had a codec from the beginning, and keeps it.
 extension Int64: FlotillaCodable {

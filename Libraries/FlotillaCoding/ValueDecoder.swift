@@ -4,7 +4,7 @@ struct ValueDecoder: Decoder {
     /// Where its value starts.
     let start: Int
 
-    /// Nobody is told where it is. Errors are, while they come back through the containers.
+    /// Nobody is told where it is. Errors get their place while they come back, see `ErrorPlace`.
     var codingPath: [any CodingKey] { [] }
     var userInfo: [CodingUserInfoKey: Any] { [:] }
 
@@ -31,8 +31,14 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
 
     @inline(__always)
     func decode<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value {
-        let place = try place(of: key)
-        do { return try source.value(type, at: place) } catch { throw error.inside(key) }
+        try source.value(type, at: try place(of: key))
+    }
+
+    /// An optional of an optional leaves `nil` out and writes `.some(nil)` as null, so the two can be told apart.
+    func decodeIfPresent<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value? {
+        guard let place = fields.value(of: key.stringValue, in: source) else { return nil }
+        if source.isNull(at: place), source.takesNullForAbsent || !(type is any AnyOptional.Type) { return nil }
+        return try source.value(type, at: place)
     }
 
     func nestedContainer<Inner: CodingKey>(
@@ -61,9 +67,14 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
 
     @inline(never)
     private func missing(_ key: Key) -> any Error {
-        DecodingError.keyNotFound(key, .init(codingPath: [], debugDescription: "no such field"))
+        let place = ErrorPlace(position: fields.start)
+        return DecodingError.keyNotFound(
+            key, .init(codingPath: [], debugDescription: "no such field", underlyingError: place))
     }
 }
+
+private protocol AnyOptional {}
+extension Optional: AnyOptional {}
 
 /// Gives a type the value in its place.
 struct SingleValueDecoder: SingleValueDecodingContainer {

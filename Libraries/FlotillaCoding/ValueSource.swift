@@ -1,5 +1,11 @@
 import NIOCore
 
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
+
 /// The bytes of one value while it is read. `ItemCheck` has looked through them before, so lengths are not checked again.
 final class ValueSource {
     private(set) var bytes: UnsafeRawBufferPointer
@@ -10,9 +16,13 @@ final class ValueSource {
     private var firstMarks: UInt64 = 0
     /// The same of the bytes behind them.
     private var marks: [UInt64] = []
+    /// Whether a field of type `T??` that holds `.some(nil)` is read as `nil`. Releases before 0.3 did so, and the
+    /// commands of their logs must keep their meaning.
+    let takesNullForAbsent: Bool
 
     /// - Parameter unread: how many fields and elements must be read; `nil` where it makes no difference.
-    init(_ bytes: UnsafeRawBufferPointer, unread: Int?) {
+    init(_ bytes: UnsafeRawBufferPointer, unread: Int?, takesNullForAbsent: Bool) {
+        self.takesNullForAbsent = takesNullForAbsent
         self.bytes = bytes
         self.unread = unread ?? 0
         countsUnread = unread != nil
@@ -34,6 +44,11 @@ final class ValueSource {
             marks[position / 64 - 1] |= bit
         }
         unread -= 1
+    }
+
+    /// Whether somebody has read the field or the element that begins there. Known only where all must be read.
+    func isMarked(_ position: Int) -> Bool {
+        (position < 64 ? firstMarks : marks[position / 64 - 1]) & 1 << UInt64(position % 64) != 0
     }
 
     // MARK: Items
@@ -75,7 +90,7 @@ final class ValueSource {
     func content(of expected: ItemKind, at start: Int) throws -> UnsafeBufferPointer<UInt8> {
         var position = start
         let (kind, count) = try head(&position)
-        guard kind == expected else { throw mismatch(expected, found: kind) }
+        guard kind == expected else { throw mismatch(expected, at: start) }
         return UnsafeRawBufferPointer(rebasing: bytes[position..<position + Int(count)]).assumingMemoryBound(
             to: UInt8.self)
     }
@@ -85,6 +100,11 @@ final class ValueSource {
     /// Reads a value.
     @inline(__always)
     func value<Value: Decodable>(_ type: Value.Type, at start: Int) throws -> Value {
+        do { return try read(type, at: start) } catch { throw error.placed(at: start, in: type) }
+    }
+
+    @inline(__always)
+    private func read<Value: Decodable>(_ type: Value.Type, at start: Int) throws -> Value {
         // Where the compiler knows the type, it leaves one line of this.
         if type == String.self { return same(try text(at: start)) }
         if type == Int.self { return same(try integer(at: start) as Int) }
@@ -102,6 +122,8 @@ final class ValueSource {
         if type == Float.self { return same(try float(at: start)) }
         if type == [UInt8].self { return same([UInt8](try content(of: .bytes, at: start))) }
         if type == ByteBuffer.self { return same(ByteBuffer(bytes: try content(of: .bytes, at: start))) }
+        // `Data` would ask for its bytes one by one. It also reads a list of numbers, which is left to it.
+        if type == Data.self, let data = try? content(of: .bytes, at: start) { return same(Data(buffer: data)) }
         // These would ask for themselves without end.
         guard type != Int128.self, type != UInt128.self else { throw mismatch("a number has 64 bits at most") }
         return try Value(from: ValueDecoder(source: self, start: start))
@@ -122,21 +144,21 @@ final class ValueSource {
         case .unsigned: if let found = Number(exactly: number) { return found }
         case .negative:
             if let number = Int64(exactly: number), let found = Number(exactly: ~number) { return found }
-        default: throw mismatch("a whole number expected, \(kind) found")
+        default: throw mismatch(.unsigned, at: start)
         }
         throw mismatch("a number does not fit into \(Number.self)")
     }
 
     private func bool(at start: Int) throws -> Bool {
         guard start < bytes.count, bytes[start] == ItemKind.yes || bytes[start] == ItemKind.no else {
-            throw mismatch("a truth value expected")
+            throw mismatch(expected: "a truth value", at: start)
         }
         return bytes[start] == ItemKind.yes
     }
 
     private func double(at start: Int) throws -> Double {
         guard start < bytes.count, bytes[start] >= ItemKind.half else {
-            throw mismatch("a number with a fraction expected")
+            throw mismatch(.simple, at: start)
         }
         let first = bytes[start]
         var position = start
@@ -154,8 +176,8 @@ final class ValueSource {
     // Errors are made in functions of their own. Otherwise each call would make room for them on the stack.
 
     @inline(never)
-    private func mismatch(_ expected: ItemKind, found: ItemKind) -> any Error {
-        mismatch("\(expected) expected, \(found) found")
+    private func mismatch(_ expected: ItemKind, at start: Int) -> any Error {
+        mismatch(expected: expected.words, at: start)
     }
 
     @inline(never)

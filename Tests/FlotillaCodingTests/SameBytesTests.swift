@@ -32,6 +32,28 @@ import Testing
         #expect(bytes(of: [set]) == bytes(of: [Set(numbers)]))
     }
 
+    private struct Tags: FlotillaCodable, Equatable {
+        var all: Set<Int>
+        init(_ all: Set<Int>) { self.all = all }
+        init(from decoder: any Decoder) throws { all = try Set(from: decoder) }
+        func encode(to encoder: any Encoder) throws { try all.encode(to: encoder) }
+    }
+
+    private struct Prices: FlotillaCodable {
+        var all: [Double: Int]
+        func encode(to encoder: any Encoder) throws { try all.encode(to: encoder) }
+    }
+
+    @Test func `a wrapper has the bytes of the set or the dictionary that it wraps`() throws {
+        let tags = Tags(Set(0..<200))
+        let prices = Prices(all: Dictionary(uniqueKeysWithValues: (0..<200).map { (Double($0), $0) }))
+        #expect(bytes(of: tags) == bytes(of: tags.all))
+        #expect(bytes(of: prices) == bytes(of: prices.all))
+        // Earlier releases wrote any order.
+        #expect(try readStrictly(from: bytes(of: [3, 1, 2])) == Tags([1, 2, 3]))
+        #expect(try JSONDecoder().decode(Tags.self, from: JSONEncoder().encode(tags)) == tags)
+    }
+
     private struct Tables: FlotillaCodable { var table: [Everything.Direction: Int] }
 
     @Test func `fields stand in the order of their names' lengths, then of their letters`() {

@@ -1,0 +1,128 @@
+import FlotillaWire
+
+/// Says in plain words why a value can't be read. Nothing here runs while reading succeeds.
+extension ValueSource {
+    /// How many unknown fields an error names.
+    private static let unknownNamedMax = 3
+    /// How many bytes of a name an error shows. The key of a dictionary is a name too, and may have any length.
+    private static let nameBytesMax = 48
+
+    /// The error for a value that its type has refused.
+    ///
+    /// - Parameter adviceIfMissing: what to do if a field is missing.
+    @inline(never)
+    func explain(_ error: any Error, reading type: any Any.Type, adviceIfMissing: String?) -> WireError {
+        if let error = error as? WireError { return error }
+        guard let error = error as? DecodingError, let context = error.context,
+            let place = context.underlyingError as? ErrorPlace
+        else { return WireError(.malformed, "\(type) can't be read: \(error)") }
+        let path = path(to: place.position)
+        let owner = place.type ?? type
+        var reason = context.debugDescription
+        switch error {
+        case .keyNotFound(let key, _):
+            reason = "\(Self.describe(field: key.stringValue, in: path)) of \(owner) is missing"
+            if let adviceIfMissing { reason += ". \(adviceIfMissing)" }
+        // The compiler's code for an enum says so if it knows none of the names.
+        case .typeMismatch where reason.hasPrefix("Invalid number of keys"):
+            let names = parts(at: place.position).prefix(2).map(\.name)
+            if names.count == 1 { reason = "\(owner) has no case '\(names[0])'" }
+        default: break
+        }
+        let location = path.isEmpty ? "" : " at \(path.joined(separator: "."))"
+        return WireError(.malformed, "\(type) can't be read\(location): \(reason)")
+    }
+
+    /// The error for a value with fields or elements that its type has not read.
+    @inline(never)
+    func explainUnread(by type: any Any.Type) -> WireError {
+        var found: [String] = []
+        collectUnread(at: 0, path: [], into: &found)
+        let named = found.prefix(Self.unknownNamedMax).joined(separator: ", ")
+        return WireError(
+            .malformed, "\(type) does not know \(named)\(found.count > Self.unknownNamedMax ? " and more" : "")")
+    }
+
+    /// The error for an item of another kind than the type needs.
+    @inline(never)
+    func mismatch(expected: String, at start: Int) -> any Error {
+        guard start < bytes.count else { return mismatch("nothing is left") }
+        let found =
+            switch ItemKind(of: bytes[start]) {
+            case .simple where bytes[start] == ItemKind.null: "nil"
+            case .simple where bytes[start] < ItemKind.null: "a truth value"
+            case let kind: kind.words
+            }
+        return mismatch("expected \(expected), found \(found)")
+    }
+
+    /// `Codable` calls the values of a case that have no label `_0`, `_1` and so on, by their position.
+    private static func describe(field name: String, in path: [String]) -> String {
+        guard name.hasPrefix("_"), let position = UInt8(name.dropFirst()), let owner = path.last else {
+            return "the field '\(name)'"
+        }
+        return "the unlabelled value at position \(Int(position) + 1) ('\(name)') of the case '\(owner)'"
+    }
+
+    private func collectUnread(at start: Int, path: [String], into found: inout [String]) {
+        for part in parts(at: start) where found.count <= Self.unknownNamedMax {
+            if isMarked(part.start) {
+                collectUnread(at: part.value.lowerBound, path: path + [part.name], into: &found)
+            } else {
+                let isField = part.start != part.value.lowerBound
+                let what = isField ? Self.describe(field: part.name, in: path) : "the element \(part.name)"
+                found.append(path.isEmpty ? what : "\(what) at \(path.joined(separator: "."))")
+            }
+        }
+    }
+
+    /// The names of the fields, and the indexes in lists, that lead to the value at a position.
+    private func path(to position: Int) -> [String] {
+        var path: [String] = []
+        var start = 0
+        while let part = parts(at: start).first(where: { $0.value.contains(position) }) {
+            path.append(part.name)
+            start = part.value.lowerBound
+        }
+        return path
+    }
+
+    /// A field, or an element of a list.
+    private struct Part {
+        var name: String
+        var start: Int
+        var value: Range<Int>
+    }
+
+    /// The parts of the item at a position, one after the other. Only maps and lists have any.
+    private func parts(at start: Int) -> some Sequence<Part> {
+        var position = start
+        // `ItemCheck` has accepted these bytes, so nothing here throws.
+        let (kind, count) = (try? head(&position)) ?? (.simple, 0)
+        return sequence(state: UInt64(0)) { [self] index in
+            guard kind == .map || kind == .list, index < count,
+                let value = kind == .map ? try? end(of: position) : position, let end = try? end(of: value)
+            else { return nil }
+            defer { (index, position) = (index + 1, end) }
+            let name =
+                kind == .map
+                ? String(decoding: name(at: position).prefix(Self.nameBytesMax), as: UTF8.self) : "\(index)"
+            return Part(name: name, start: position, value: value..<end)
+        }
+    }
+}
+
+extension ItemKind {
+    /// What errors call an item of this kind.
+    var words: String {
+        switch self {
+        case .unsigned, .negative: "a whole number"
+        case .bytes: "bytes"
+        case .text: "a text"
+        case .list: "a list"
+        case .map: "fields"
+        case .tag: "a tag"
+        case .simple: "a number with a fraction"
+        }
+    }
+}
