@@ -19,7 +19,8 @@ extension ClientRequest {
         case .startServer(let request): .cluster(request.name)
         case .members(let server), .transferLeadership(let server, _, _), .triggerElection(let server),
             .takeSnapshot(let server, _), .changeMembers(let server, _, _, _), .openSession(let server, _, _),
-            .keepSessions(let server, _), .endSessions(let server, _), .auxCommand(let server, _, _),
+            .openSessionWithLease(let server, _, _, _), .keepSessions(let server, _), .endSessions(let server, _),
+            .auxCommand(let server, _, _),
             .deleteCluster(let server, _), .awaitApplied(let server, _, _), .readEntry(let server, _, _):
             .server(server)
         case .listClusters, .listNodes, .overview, .meetNode, .forgetNode, .listVersions, .approveVersions,

@@ -57,6 +57,8 @@ public enum Limits {
     public static let rosterNodes = 4_096
     /// How many of its latest snapshots a node remembers, for archivers that ask what is new.
     public static let announcedSnapshots = 4_096
+    /// The leases that a client can choose for a session, in milliseconds.
+    public static let chosenLeases: ClosedRange<UInt32> = 1_000...3_600_000
     /// The longest file of certificates, of a key, or of rights.
     public static let securityFileBytes = 1 << 20
     /// The highest index and term, and the highest value of the other numbers that only ever rise by one, such as the

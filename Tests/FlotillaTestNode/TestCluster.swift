@@ -240,6 +240,8 @@ public final class TestLeader<Machine: StateMachine>: Sendable {
                             member: cluster.uid(node), index: 9, term: 2, leader: cluster.server(node))))
             ]
         case .openSession: [.respond(.sessionOpened(SessionOpened(id: beginSession(), leaseMilliseconds: 60_000)))]
+        case .openSessionWithLease(_, _, _, let lease):
+            [.respond(.sessionOpened(SessionOpened(id: beginSession(), leaseMilliseconds: lease)))]
         case .readEntry: [.respond(.entryRead(nil))]
         case .auxCommand(_, let command, .ask), .auxCommand(_, let command, .askConsistently):
             [.respond(.auxReply(command))]

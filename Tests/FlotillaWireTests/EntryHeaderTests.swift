@@ -34,6 +34,16 @@ struct EntryHeaderTests {
         #expect(Self.header.entryLength == 48)
     }
 
+    @Test func `the mark of a checked command is in the bytes that earlier releases ignore`() throws {
+        var header = Self.header
+        header.mark = EntryHeader.mark(checkedAt: 0x0201)
+        var bytes = encoded
+        bytes.withUnsafeMutableBytes { $0.baseAddress.map(header.store) ?? () }
+        #expect(bytes[0..<4] == [1, 0, 2, 2] && bytes[4..<36] == encoded[4..<36])
+        #expect(try verify(bytes) == header)
+        #expect([0, 65_534, 65_535, UInt32.max].allSatisfy { EntryHeader.mark(checkedAt: MachineVersion($0)) != 0 })
+    }
+
     @Test("A whole entry is read back, also from an odd address and with more behind it")
     func roundTrip() throws {
         #expect(try verify(encoded) == Self.header)

@@ -145,6 +145,11 @@ extension Sample {
             "open-session", "begin a session within three seconds, for a client at n2", correlation: 31,
             .request(.openSession(uid(1), home: node(2).name, timeoutMilliseconds: 3_000))),
         Sample(
+            "open-session-lease", "the same with a lease of five seconds", correlation: 31,
+            .request(
+                .openSessionWithLease(uid(1), home: node(2).name, timeoutMilliseconds: 3_000, leaseMilliseconds: 5_000))
+        ),
+        Sample(
             "aux-command", "tell the member's own part of the machine \"x\", and wait for what it replies",
             correlation: 34, .request(.auxCommand(uid(1), ByteBuffer(string: "x"), .ask))),
         Sample(

@@ -17,7 +17,7 @@ extension ClientRequest {
         case .changeMembers(_, .add(let node, _), _, _): "to add a member on node \(node)"
         case .changeMembers(_, .remove(let server), _, _): "to remove \(server)"
         case .changeMembers(_, .move(_, let node), _, _): "to move a member to node \(node)"
-        case .openSession: "for a session"
+        case .openSession, .openSessionWithLease: "for a session"
         case .keepSessions, .endSessions: "to keep or to end sessions"
         case .auxCommand: "something of the member's own"
         case .deleteCluster: "to delete a cluster"

@@ -37,6 +37,9 @@ public enum ClientRequest: Equatable, Sendable {
     ///
     /// `home` is the client's own node, if it has one.
     case openSession(ServerUID, home: NodeName?, timeoutMilliseconds: UInt32)
+    /// The same with a lease that the client has chosen, one of `Limits.chosenLeases`. The answer says which lease the
+    /// session has: a cluster without `FormatLevel.sessionLeases` gives that of its leader.
+    case openSessionWithLease(ServerUID, home: NodeName?, timeoutMilliseconds: UInt32, leaseMilliseconds: UInt32)
     /// Tells the leader that the client of these sessions is alive. Answered by `done`.
     case keepSessions(ServerUID, [UInt64])
     /// Tells the leader that the client does not need these sessions any more. Answered by `done` as soon as their end
@@ -96,7 +99,7 @@ public enum ClientRequest: Equatable, Sendable {
         case .triggerElection: .triggerElection
         case .takeSnapshot: .takeSnapshot
         case .changeMembers: .changeMembers
-        case .openSession: .openSession
+        case .openSession, .openSessionWithLease: .openSession
         case .keepSessions: .keepSessions
         case .endSessions: .endSessions
         case .auxCommand: .auxCommand
@@ -129,6 +132,9 @@ public enum ClientRequest: Equatable, Sendable {
             buffer.writeIdentifier(server)
             buffer.writeText(home?.description ?? "")
             buffer.writeLittle(timeout)
+        case .openSessionWithLease(let server, let home, let timeout, let lease):
+            Self.openSession(server, home: home, timeoutMilliseconds: timeout).encodeBody(into: &buffer)
+            buffer.writeLittle(lease)
         case .auxCommand(let server, let command, let call):
             buffer.writeIdentifier(server)
             buffer.writeInteger(call.rawValue)
@@ -211,9 +217,12 @@ public enum ClientRequest: Equatable, Sendable {
                 try reader.identifier(), try MemberChange(from: &reader), waits: try reader.bool(),
                 timeoutMilliseconds: try reader.integer())
         case .openSession:
-            return .openSession(
-                try reader.identifier(), home: try reader.optionalNodeName(),
-                timeoutMilliseconds: try reader.integer())
+            let server: ServerUID = try reader.identifier()
+            let home = try reader.optionalNodeName()
+            let timeout: UInt32 = try reader.integer()
+            let lease: UInt32 = reader.remaining >= 4 ? try reader.integer() : 0
+            guard lease > 0 else { return .openSession(server, home: home, timeoutMilliseconds: timeout) }
+            return .openSessionWithLease(server, home: home, timeoutMilliseconds: timeout, leaseMilliseconds: lease)
         case .auxCommand:
             let server: ServerUID = try reader.identifier()
             let number: UInt8 = try reader.integer()

@@ -16,8 +16,14 @@ extension ByteBuffer {
         writeImmutableBuffer(block)
     }
 
+    /// Appends a 32-bit length and the whole text as UTF-8. `WireReader.wholeText` reads it.
+    public mutating func writeWholeText(_ text: String) {
+        writeLittle(UInt32(text.utf8.count))
+        writeString(text)
+    }
+
     /// Appends a 16-bit length and the text as UTF-8. A text of more than `limit` bytes is cut before the first
-    /// character that does not fit. The limit must be below 64 KiB.
+    /// character that does not fit, so use `writeWholeText` for data. The limit must be below 64 KiB.
     public mutating func writeText(_ text: String, limit: Int = Limits.nameBytes) {
         var kept = text[...]
         if text.utf8.count > limit {

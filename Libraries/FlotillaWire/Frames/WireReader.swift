@@ -12,6 +12,13 @@ public struct WireReader: Sendable {
     @inlinable
     public init(_ buffer: ByteBuffer) { unread = buffer }
 
+    /// A reader of a command in the log.
+    @usableFromInline
+    package init(command: ByteBuffer, isChecked: Bool) {
+        unread = command
+        isOfUncheckedEntry = !isChecked
+    }
+
     /// What has not been read yet.
     @inlinable
     public var rest: ByteBuffer { unread }
@@ -80,7 +87,13 @@ public struct WireReader: Sendable {
     public mutating func string(limit: Int = Limits.nameBytes) throws(WireError) -> String {
         let length = Int(try integer(as: UInt16.self))
         guard length <= limit else { throw WireError(.limit, "a text of \(length) bytes, the limit is \(limit)") }
-        let bytes = try slice(length)
+        return try Self.text(in: try slice(length))
+    }
+
+    /// Reads a 32-bit length and that many bytes of UTF-8, as `ByteBuffer.writeWholeText` writes them.
+    public mutating func wholeText() throws(WireError) -> String { try Self.text(in: try block(limit: .max)) }
+
+    private static func text(in bytes: ByteBuffer) throws(WireError) -> String {
         guard let text = String(validating: bytes.readableBytesView, as: UTF8.self) else {
             throw WireError(.malformed, "a text is not UTF-8")
         }

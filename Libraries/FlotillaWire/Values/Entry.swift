@@ -28,7 +28,7 @@ public enum EntryKind: UInt8, Sendable, CaseIterable {
 /// | --- | --- | --- |
 /// | 0 | 1 | kind |
 /// | 1 | 1 | flags, 0 so far |
-/// | 2 | 2 | reserved, 0 |
+/// | 2 | 2 | mark of a checked command, or 0 |
 /// | 4 | 4 | length of the body |
 /// | 8 | 8 | index |
 /// | 16 | 8 | term |
@@ -50,6 +50,15 @@ public struct EntryHeader: Equatable, Sendable {
     /// The leader's clock at that time, in nanoseconds since 1970. Never lower than in the entry before.
     public var time: UInt64
     public var bodyChecksum: UInt32
+    /// Says that the leader could read the command, and at which version of the machine; 0 if it has not checked that.
+    /// Releases before 0.3 ignore it.
+    public var mark: UInt16 = 0
+
+    /// The mark of a command that was checked at a version.
+    @inlinable
+    public static func mark(checkedAt version: MachineVersion) -> UInt16 {
+        UInt16(truncatingIfNeeded: version.rawValue % UInt32(UInt16.max)) + 1
+    }
 
     @inlinable
     public init(
@@ -70,7 +79,7 @@ public struct EntryHeader: Equatable, Sendable {
     /// Writes the 40 bytes to `base`, which must have room for them.
     @inlinable
     public func store(to base: UnsafeMutableRawPointer) {
-        base.storeBytes(of: UInt32(kind.rawValue).littleEndian, as: UInt32.self)
+        base.storeBytes(of: (UInt32(kind.rawValue) | UInt32(mark) << 16).littleEndian, as: UInt32.self)
         base.storeBytes(of: bodyLength.littleEndian, toByteOffset: 4, as: UInt32.self)
         base.storeBytes(of: index.rawValue.littleEndian, toByteOffset: 8, as: UInt64.self)
         base.storeBytes(of: term.rawValue.littleEndian, toByteOffset: 16, as: UInt64.self)
@@ -106,13 +115,15 @@ public struct EntryHeader: Equatable, Sendable {
     @inlinable
     public static func loadTrusted(from base: UnsafeRawPointer) -> EntryHeader? {
         guard let kind = EntryKind(rawValue: base.load(as: UInt8.self)) else { return nil }
-        return EntryHeader(
+        var header = EntryHeader(
             kind: kind,
             bodyLength: UInt32(littleEndian: base.loadUnaligned(fromByteOffset: 4, as: UInt32.self)),
             index: LogIndex(UInt64(littleEndian: base.loadUnaligned(fromByteOffset: 8, as: UInt64.self))),
             term: Term(UInt64(littleEndian: base.loadUnaligned(fromByteOffset: 16, as: UInt64.self))),
             time: UInt64(littleEndian: base.loadUnaligned(fromByteOffset: 24, as: UInt64.self)),
             bodyChecksum: UInt32(littleEndian: base.loadUnaligned(fromByteOffset: 32, as: UInt32.self)))
+        header.mark = UInt16(littleEndian: base.loadUnaligned(fromByteOffset: 2, as: UInt16.self))
+        return header
     }
 
     /// Reads the entry at the start of `bytes` and checks both checksums.

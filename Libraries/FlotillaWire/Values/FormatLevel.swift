@@ -12,6 +12,10 @@ public struct FormatLevel: Hashable, Comparable, Sendable, CustomStringConvertib
     public static let original = FormatLevel(0)
     /// A configuration has its level, and may name a move of a member.
     public static let moves = FormatLevel(1)
+    /// The leader marks the commands that it has checked (`EntryHeader.mark`). The same level as `moves`.
+    public static let checkedCommands = FormatLevel(1)
+    /// A session has a lease of its own, in its first entry and in snapshots. The same level as `moves`.
+    public static let sessionLeases = FormatLevel(1)
     /// The highest level that this release knows.
     public static let highest = moves
 
