@@ -23,13 +23,8 @@ import NIOCore
 ///
 /// New code must be able to read old logs and snapshots. So never rename a field or a case, never remove any of a command, and
 /// make fields optional that you add later.
-public protocol CodableMachine: WholeSnapshotMachine, FlotillaCodable where Command: FlotillaCodable {
-    /// The running timers: their names, of at most 255 bytes, and when they fire. None by default.
-    ///
-    /// Timers are in the leader's memory, so each new leader sets all of these. To start one, call `effects.setTimer` as well. If you
-    /// implement `entered` yourself, set them there.
-    var deadlines: [String: LeaderTime] { get }
-
+public protocol CodableMachine: WholeSnapshotMachine, MachineWithDeadlines, FlotillaCodable
+where Command: FlotillaCodable {
     /// The first version of the machine that has this command; the lowest of `versions` by default. While the cluster runs an
     /// earlier one, the command is refused as `unsupported`.
     ///
@@ -46,11 +41,13 @@ public protocol CodableMachine: WholeSnapshotMachine, FlotillaCodable where Comm
 }
 
 extension CodableMachine {
+    /// None.
     public var deadlines: [String: LeaderTime] { [:] }
 
     public static func introduced(_ command: Command) -> MachineVersion { versions.lowerBound }
 
-    /// Sets the timers of `deadlines` if the server leads now.
+    /// Sets the timers of `deadlines` if the server leads now. A node does that anyway; a machine that contains this one can
+    /// pass the call on.
     public func entered(_ role: MachineRole, effects: inout Effects) {
         guard role == .leader else { return }
         for (name, time) in deadlines.sorted(by: { $0.key < $1.key }) { effects.setTimer(name, at: time) }

@@ -31,11 +31,15 @@ public struct AuxContext: Sendable {
     public var leader: ServerID?
     /// The machine version that the cluster runs.
     public var machineVersion: MachineVersion
+    /// The last index in the member's log. `Effects.reply(fromLog:_:)` reads commands from there.
+    public var lastIndex: LogIndex
 
-    /// A context with these parts.
+    /// A context with these parts. The log ends at `index` by default.
     public init(
-        role: MachineRole, index: LogIndex, term: Term, leader: ServerID?, machineVersion: MachineVersion
+        role: MachineRole, index: LogIndex, term: Term, leader: ServerID?, machineVersion: MachineVersion,
+        lastIndex: LogIndex? = nil
     ) {
+        self.lastIndex = lastIndex ?? index
         self.role = role
         self.index = index
         self.term = term

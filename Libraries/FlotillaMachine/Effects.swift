@@ -16,6 +16,11 @@ public struct Effects: Sendable {
     /// Late replies that are still to be stored in the sessions of their callers.
     @usableFromInline var lateReplies: [(index: LogIndex, reply: ByteBuffer)] = []
 
+    /// The commands that were skipped because they can't be read.
+    package private(set) var skipped: [(index: LogIndex, reason: WireError)] = []
+    /// The reply of an `Aux` value that needs commands from the log.
+    package private(set) var replyFromLog: PendingRead?
+
     /// No effects.
     public init() {}
 
@@ -35,6 +40,24 @@ public struct Effects: Sendable {
         lateReplies.append((index, bytes))
         list.append(.reply(index, bytes))
     }
+
+    /// Replies to an `AuxEvent.call` from commands in this member's log, in memory or on disk. Call it only in
+    /// `handle(_:aux:at:effects:)`, and return `nil` there.
+    ///
+    /// - Parameters:
+    ///   - indexes: those above `AuxContext.index` may not be committed yet.
+    ///   - reply: makes the machine's `AuxReply`, on the node's event loop. A command that is not in the log is `nil`.
+    public mutating func reply<Reply: WireCodable>(
+        fromLog indexes: [LogIndex], _ reply: @escaping @Sendable (ReadEntries) -> Reply
+    ) {
+        replyFromLog = PendingRead(indexes: indexes) { entries, buffer in
+            reply(entries).encode(into: &buffer)
+            return true
+        }
+    }
+
+    @usableFromInline
+    mutating func noteSkipped(_ index: LogIndex, _ reason: WireError) { skipped.append((index, reason)) }
 
     /// Resets `isReplyWithheld`.
     ///

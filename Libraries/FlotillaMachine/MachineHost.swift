@@ -1,35 +1,6 @@
 import FlotillaWire
 import NIOCore
 
-/// Why a state machine halted.
-public struct MachineFailure: Error, Sendable, CustomStringConvertible {
-    /// The entry that it could not apply.
-    public var index: LogIndex
-    /// The reason, for people.
-    public var message: String
-    /// Whether the code lacks the version that the cluster runs. Newer or older code may have it.
-    public var isOfVersion = false
-    /// Index and reason.
-    public var description: String { "at index \(index): \(message)" }
-
-    /// A failure with these parts.
-    public init(index: LogIndex, message: String, isOfVersion: Bool = false) {
-        self.index = index
-        self.message = message
-        self.isOfVersion = isOfVersion
-    }
-
-    /// A failure because the code can't run the version that the cluster runs.
-    public init(
-        index: LogIndex, needs version: MachineVersion, of versions: ClosedRange<MachineVersion>
-    ) {
-        let range = "\(versions.lowerBound) to \(versions.upperBound)"
-        self.init(
-            index: index, message: "the cluster runs version \(version) of the machine, this node has \(range)",
-            isOfVersion: true)
-    }
-}
-
 /// A state machine of any type, as the kernel uses it. One virtual call serves a whole run of entries.
 ///
 /// Not thread-safe: it belongs to the kernel that hosts its server.
@@ -53,8 +24,20 @@ open class HostedMachine {
         preconditionFailure("a hosted machine must apply entries")
     }
 
-    /// Whether a version of the machine can read a command. Asked about commands that the running version can't read.
-    open func canRead(_ command: ByteBuffer, at version: MachineVersion) -> Bool { false }
+    /// Whether every version of the machine can read a command, as far as a quick look tells.
+    open func recognizes(_ command: UnsafeRawBufferPointer) -> Bool { false }
+
+    /// Reads a command as a version of the machine does, and does nothing with it.
+    ///
+    /// - Throws: `WireError` if that version has no such command.
+    open func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
+        throw WireError(.malformed, "there is no machine that could read it")
+    }
+
+    /// Whether a version of the machine can read a command.
+    open func canRead(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
+        (try? check(command, at: version)) != nil
+    }
 
     /// Answers an encoded query.
     ///
@@ -128,6 +111,8 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     @usableFromInline var machine: Machine
     @usableFromInline var table = SessionTable()
     private var aux: Machine.Aux
+    /// `nil` unless the machine has deadlines and its server leads.
+    @usableFromInline var deadlineTimers: DeadlineTimers?
     /// The pieces of a snapshot that the machine takes all at once.
     private var pieces: [ByteBuffer] = []
 
@@ -147,15 +132,16 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     public override func apply(
         _ entries: ByteBuffer, version: inout MachineVersion, replies: inout Replies?, effects: inout Effects
     ) throws(MachineFailure) -> (index: LogIndex, term: Term) {
-        try machine.applyRun(entries, version: &version, sessions: &table, replies: &replies, effects: &effects)
+        let start = effects.list.count
+        defer { deadlineTimers?.note(effects, from: start) }
+        return try machine.applyRun(entries, version: &version, sessions: &table, replies: &replies, effects: &effects)
     }
 
-    public override func canRead(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
+    public override func recognizes(_ command: UnsafeRawBufferPointer) -> Bool { Machine.recognizesEncoded(command) }
+
+    public override func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
         var reader = WireReader(command)
-        do {
-            _ = try Machine.readCommand(from: &reader, at: version)
-            return true
-        } catch { return false }
+        _ = try Machine.readCommand(from: &reader, at: version)
     }
 
     @inlinable
@@ -190,10 +176,22 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     public override func restoreSessions(_ piece: ByteBuffer) throws(WireError) { try table.restore(piece) }
 
     public override func entered(_ role: MachineRole, effects: inout Effects) {
+        let start = effects.list.count
         machine.entered(role, effects: &effects)
+        deadlineTimers = role == .leader && Machine.self is any MachineWithDeadlines.Type ? DeadlineTimers() : nil
+        deadlineTimers?.note(effects, from: start)
+        followDeadlines(&effects)
     }
 
-    public override func tick(at time: LeaderTime, effects: inout Effects) { machine.tick(at: time, effects: &effects) }
+    public override func tick(at time: LeaderTime, effects: inout Effects) {
+        machine.tick(at: time, effects: &effects)
+        if deadlineTimers?.tick() == true { followDeadlines(&effects) }
+    }
+
+    private func followDeadlines(_ effects: inout Effects) {
+        guard deadlineTimers != nil, let deadlines = (machine as? any MachineWithDeadlines)?.deadlines else { return }
+        deadlineTimers?.follow(deadlines, effects: &effects)
+    }
 
     public override func installed(at index: LogIndex, replacing old: HostedMachine, effects: inout Effects) {
         guard let old = old as? MachineHost<Machine> else { return }

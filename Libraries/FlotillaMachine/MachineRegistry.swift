@@ -14,6 +14,11 @@ public struct MachineRegistry: Sendable {
     /// An empty registry.
     public init() {}
 
+    /// Registers a machine under its `registryName`. Replaces a machine that has the name already.
+    public mutating func register<Machine: StateMachine>(_ type: Machine.Type) {
+        register(type, as: Machine.registryName)
+    }
+
     /// Registers a machine under a name. Replaces a machine that has the name already.
     public mutating func register<Machine: StateMachine>(_ type: Machine.Type, as name: String) {
         proven.remove(name)
@@ -35,7 +40,9 @@ public struct MachineRegistry: Sendable {
 
     /// Registers a machine that is known to be deterministic. If a member's replies differ from those of others, the
     /// fault is elsewhere.
-    package mutating func register<Machine: StateMachine>(proven type: Machine.Type, as name: String) {
+    package mutating func register<Machine: StateMachine>(
+        proven type: Machine.Type, as name: String = Machine.registryName
+    ) {
         register(type, as: name)
         proven.insert(name)
     }

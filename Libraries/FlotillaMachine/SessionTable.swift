@@ -24,6 +24,8 @@ public struct SessionTable: Sendable {
     fileprivate struct Session: Sendable {
         var id: UInt64
         var home: NodeName?
+        /// In milliseconds; 0 if the session has none of its own.
+        var lease: UInt32 = 0
         var lowestOpen: UInt64 = 1
         var replies = KeptReplies()
     }
@@ -53,8 +55,15 @@ public struct SessionTable: Sendable {
     /// The node that a session's client has named as its own.
     public func home(of id: UInt64) -> NodeName? { position(of: id).flatMap { sessions[$0].home } }
 
+    /// The lease that a session began with; `nil` if it has none of its own, so that the leader's setting applies.
+    public func lease(of id: UInt64) -> Duration? {
+        position(of: id).flatMap { sessions[$0].lease > 0 ? .milliseconds(sessions[$0].lease) : nil }
+    }
+
     /// Begins a session.
-    public mutating func register(_ id: UInt64, home: NodeName? = nil) { insert(Session(id: id, home: home)) }
+    public mutating func register(_ id: UInt64, home: NodeName? = nil, leaseMilliseconds: UInt32? = nil) {
+        insert(Session(id: id, home: home, lease: leaseMilliseconds ?? 0))
+    }
 
     private mutating func insert(_ session: Session) {
         let place = place(of: session.id)
@@ -166,7 +175,8 @@ extension SessionTable {
     ///
     /// A session is its number, the name of its node (empty for none), its lowest open serial, and a list of the
     /// commands applied from that serial on. Each of these is the serial, the index, a byte for the reply (0: no longer
-    /// kept, 1: kept, 2: comes later), and the reply.
+    /// kept, 1: kept, 2: comes later), and the reply. Before a session with a lease of its own stand eight zero bytes, which
+    /// releases before 0.3 refuse, and the lease.
     public func encodedPieces() -> [ByteBuffer] {
         var pieces: [ByteBuffer] = []
         var piece = ByteBuffer()
@@ -180,6 +190,10 @@ extension SessionTable {
     }
 
     private func encode(_ session: Session, into buffer: inout ByteBuffer) {
+        if session.lease > 0 {
+            buffer.writeLittle(UInt64(0))
+            buffer.writeLittle(session.lease)
+        }
         buffer.writeLittle(session.id)
         buffer.writeText(session.home?.description ?? "")
         buffer.writeLittle(session.lowestOpen)
@@ -198,16 +212,23 @@ extension SessionTable {
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) {
         var reader = WireReader(piece)
         while reader.remaining > 0 {
-            let id: UInt64 = try reader.integer()
+            var id: UInt64 = try reader.integer()
+            var lease: UInt32 = 0
+            if id == 0 {
+                lease = try reader.integer()
+                id = lease > 0 ? try reader.integer() : 0
+            }
             guard id > 0, !contains(id) else {
                 throw WireError(.malformed, "session \(id) stands twice in a snapshot, or is none")
             }
-            insert(try session(id, from: &reader))
+            insert(try session(id, lease: lease, from: &reader))
         }
     }
 
-    private mutating func session(_ id: UInt64, from reader: inout WireReader) throws(WireError) -> Session {
-        var session = Session(id: id)
+    private mutating func session(
+        _ id: UInt64, lease: UInt32, from reader: inout WireReader
+    ) throws(WireError) -> Session {
+        var session = Session(id: id, lease: lease)
         session.home = try reader.optionalNodeName()
         session.lowestOpen = try reader.integer()
         var last: UInt64 = 0

@@ -34,7 +34,7 @@ extension StateMachine {
                 finishEvent(&effects, &sessions)
                 replies?.appendNothing()
             case .sessionRegister:
-                sessions.register(header.index.rawValue, home: homeOfSession(in: entries, at: body, header))
+                registerSession(in: entries, at: body, header, &sessions)
                 replies?.appendNothing()
             case .sessionExpire:
                 sessions.expire(expiredSessions(in: entries, at: body, header))
@@ -56,6 +56,7 @@ extension StateMachine {
         let (prefix, place) = Self.prefix(in: entries, at: body, length: Int(header.bodyLength))
         // A faulty client has sent something that is no command. It is in the log, so every member skips it.
         guard let prefix else {
+            effects.noteSkipped(header.index, WireError(.malformed, "unknown command prefix"))
             replies?.append(.unreadable)
             return
         }
@@ -65,7 +66,10 @@ extension StateMachine {
             machineVersion: version, session: place.map { SessionID($0.id) })
         let command = (start: body + prefix, length: Int(header.bodyLength) - prefix)
         do {
-            guard let reply = try apply(entries, command.start, command.length, at: context, effects: &effects) else {
+            guard
+                let reply = try apply(
+                    entries, command.start, command.length, mark: header.mark, at: context, effects: &effects)
+            else {
                 replies?.append(.unreadable)
                 return
             }
@@ -84,7 +88,7 @@ extension StateMachine {
                 }
             }
         } catch {
-            throw MachineFailure(index: header.index, message: "\(error)")
+            throw MachineFailure(at: header.index, error)
         }
         if !effects.lateReplies.isEmpty { noteLateReplies(&effects, &sessions) }
     }
@@ -101,10 +105,13 @@ extension StateMachine {
         }
     }
 
-    /// Applies the command in these bytes; `nil` if they are none.
+    /// Applies the command in these bytes; `nil` if it is skipped.
+    ///
+    /// - Throws: what the machine throws, or `UnreadableCommand` if a leader could read what this code can't.
     @inlinable
     mutating func apply(
-        _ entries: ByteBuffer, _ start: Int, _ length: Int, at context: ApplyContext, effects: inout Effects
+        _ entries: ByteBuffer, _ start: Int, _ length: Int, mark: UInt16, at context: ApplyContext,
+        effects: inout Effects
     ) throws -> Reply? {
         let direct = entries.withUnsafeReadableBytes { bytes in
             let start = start - entries.readerIndex
@@ -113,9 +120,16 @@ extension StateMachine {
         }
         if let direct { return direct }
         guard let payload = entries.getSlice(at: start, length: length) else { return nil }
-        var reader = WireReader(payload)
-        // The members only have to agree that the command can't be read. The reason is the client's problem.
-        guard let command = try? Self.readCommand(from: &reader, at: context.machineVersion) else { return nil }
+        // A leader whose code lacks the cluster's version may have checked the command at another one.
+        let isChecked = mark == EntryHeader.mark(checkedAt: context.machineVersion)
+        var reader = WireReader(command: payload, isChecked: isChecked)
+        let command: Command
+        do { command = try Self.readCommand(from: &reader, at: context.machineVersion) } catch {
+            if isChecked { throw UnreadableCommand(type: Command.self, reason: error) }
+            // Nobody knows whether any code could read it. If members halted here, any client could halt them all.
+            effects.noteSkipped(context.index, error)
+            return nil
+        }
         return try apply(command, at: context, effects: &effects)
     }
 
@@ -188,15 +202,14 @@ func machineEvent(_ header: EntryHeader, _ entries: ByteBuffer, at body: Int) ->
     entries.getSlice(at: body, length: Int(header.bodyLength)).flatMap { MachineEvent(header.kind, body: $0) }
 }
 
-/// The node of a session's client; `nil` if the entry that begins the session names none.
+/// Begins a session. Its entry may name the node of its client, and after that its lease.
 @usableFromInline
-func homeOfSession(in entries: ByteBuffer, at body: Int, _ header: EntryHeader) -> NodeName? {
-    guard header.bodyLength > 0, let bytes = entries.getSlice(at: body, length: Int(header.bodyLength)) else {
-        return nil
-    }
-    var reader = WireReader(bytes)
-    // The leader made the entry. A name that can't be read counts as none on every member.
-    return try? reader.optionalNodeName()
+func registerSession(in entries: ByteBuffer, at body: Int, _ header: EntryHeader, _ sessions: inout SessionTable) {
+    var reader = WireReader(entries.getSlice(at: body, length: Int(header.bodyLength)) ?? ByteBuffer())
+    // The leader made the entry. What can't be read counts as missing on every member.
+    let home = try? reader.optionalNodeName()
+    let lease: UInt32? = try? reader.integer()
+    sessions.register(header.index.rawValue, home: home, leaseMilliseconds: lease)
 }
 
 /// The sessions that an entry ends.

@@ -2,6 +2,8 @@ import FlotillaWire
 import NIOCore
 
 extension StateMachine {
+    /// The name of the type, without its module.
+    public static var registryName: String { String(describing: Self.self) }
     /// Version 0 only.
     public static var versions: ClosedRange<MachineVersion> { 0...0 }
     /// `false`.
@@ -13,6 +15,9 @@ extension StateMachine {
     public static func readCommand(
         from reader: inout WireReader, at version: MachineVersion
     ) throws(WireError) -> Command { try Command(from: &reader) }
+    /// Leaves every command to `readCommand`.
+    @inlinable
+    public static func recognizesEncoded(_ command: UnsafeRawBufferPointer) -> Bool { false }
     /// Leaves every command to `readCommand` and `apply`.
     @inlinable
     public mutating func applyEncoded(

@@ -50,6 +50,11 @@ public protocol StateMachine: Sendable {
     /// The reply of a member's `Aux` value.
     associatedtype AuxReply: WireCodable = Nothing
 
+    /// The name under which nodes know the machine, unless it is registered under another. The name of the type by default.
+    ///
+    /// Every cluster stores it. If you rename the type, set this to the old name.
+    static var registryName: String { get }
+
     /// The versions of the machine that this code can run. 0 only, by default.
     ///
     /// A cluster runs the highest version that all its members can run. Commands are applied as
@@ -70,15 +75,22 @@ public protocol StateMachine: Sendable {
     /// - Throws: if the configuration makes no sense. The cluster is not started then.
     init(configuration: MachineConfiguration) throws
 
-    /// Reads a command. Called on every member before `apply`. By default, reads whatever `Command` can read.
+    /// Reads a command. Called on the leader before it appends the command, and on every member before `apply`. By
+    /// default, reads whatever `Command` can read.
     ///
     /// Code that knows a new command must refuse it while the cluster runs a version without it: members with older
     /// code can't read it, and all must agree.
     ///
     /// - Parameter version: the version that the cluster runs.
-    /// - Throws: `WireError` if there is no such command. It is then skipped on every member, and its sender gets an
-    ///   error.
+    /// - Throws: `WireError` if there is no such command. The leader refuses it then. A member halts if it can't read a
+    ///   command that a leader has accepted.
     static func readCommand(from reader: inout WireReader, at version: MachineVersion) throws(WireError) -> Command
+
+    /// Says quickly that every version can read a command, so that the leader need not call `readCommand`. It goes with
+    /// `applyEncoded`.
+    ///
+    /// - Returns: `false`, which is the default, to leave the check to `readCommand`.
+    static func recognizesEncoded(_ command: UnsafeRawBufferPointer) -> Bool
 
     /// Applies a committed command. Called on every member, in the order of the log, once for each command. After a
     /// restart a member applies the commands since its last snapshot again.
@@ -88,6 +100,11 @@ public protocol StateMachine: Sendable {
     /// - Throws: only if the machine can't go on. This server then halts at the command; other servers of the node are
     ///   not affected.
     mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) throws -> Reply
+
+    /// Applies a command that needs no reply. Implement this instead of the `apply` that returns one. `Reply` is then
+    /// `NoReply`.
+    @_disfavoredOverload
+    mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) throws
 
     /// Handles an event that the machine has asked for, such as a timer, or a change of version. Called on every member
     /// in the order of the log, like `apply`, and as deterministic. Does nothing by default.
@@ -123,7 +140,8 @@ public protocol StateMachine: Sendable {
     /// Handles an event for a member's `Aux` value. Called on every member, whatever its role, and not through the log.
     /// Must not be needed for the state. Does nothing by default.
     ///
-    /// - Returns: the reply to `AuxEvent.call`; `nil` if there is none, which is an error for the caller.
+    /// - Returns: the reply to `AuxEvent.call`; `nil` if there is none. That is an error for the caller, unless the reply
+    ///   comes by `Effects.reply(fromLog:_:)`.
     func handle(
         _ event: AuxEvent<AuxCommand>, aux: inout Aux, at context: AuxContext, effects: inout Effects
     ) -> AuxReply?

@@ -34,11 +34,12 @@ struct RunBuilder {
     private(set) var bytes = ByteBuffer()
     private var index = LogIndex.zero
 
-    mutating func append(_ kind: EntryKind, body: ByteBuffer = ByteBuffer()) {
+    mutating func append(_ kind: EntryKind, body: ByteBuffer = ByteBuffer(), mark: UInt16 = 0) {
         index = index.next
-        let header = EntryHeader(
+        var header = EntryHeader(
             kind: kind, bodyLength: UInt32(body.readableBytes), index: index, term: 3, time: 1_000 + index.rawValue,
             bodyChecksum: body.withUnsafeReadableBytes { Checksum.crc32c($0) })
+        header.mark = mark
         bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: EntryHeader.byteCount) { room in
             guard let base = room.baseAddress else { return 0 }
             header.store(to: base)

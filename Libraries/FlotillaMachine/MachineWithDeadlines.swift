@@ -1,0 +1,57 @@
+/// A state machine whose timers follow from its state.
+public protocol MachineWithDeadlines: StateMachine {
+    /// The running timers: their names, of at most 255 bytes, and when they fire.
+    ///
+    /// A new leader sets all of them. After a change of the state, the leader reads them again within a second, and a
+    /// second later for each 10,000 of them. So call `Effects.setTimer` as well if a timer must not fire so late.
+    var deadlines: [String: LeaderTime] { get }
+}
+
+/// Keeps the timers of a leader in line with its machine's deadlines.
+@usableFromInline
+struct DeadlineTimers {
+    /// Reading so many deadlines is allowed for each tick, on average.
+    private static let deadlinesPerTick = 10_000
+
+    /// The deadlines as they were last read.
+    private var listed: [String: LeaderTime] = [:]
+    /// What the machine has done to timers by itself since then. Such a timer may have fired, and is not set again.
+    private var settings: [String: Effect.TimerSetting] = [:]
+    private var isChanged = false
+    private var ticksToSkip = 0
+
+    /// Notes that the state may have changed, with these effects.
+    @usableFromInline
+    mutating func note(_ effects: Effects, from start: Int) {
+        isChanged = true
+        for case .timer(let name, let setting) in effects.list[start...] { settings[name] = setting }
+    }
+
+    /// Called at each tick.
+    ///
+    /// - Returns: whether to read the deadlines now.
+    mutating func tick() -> Bool {
+        guard ticksToSkip > 0 else { return isChanged }
+        ticksToSkip -= 1
+        return false
+    }
+
+    /// Sets the timers that are new or changed, and cancels those that are not listed any more.
+    mutating func follow(_ deadlines: [String: LeaderTime], effects: inout Effects) {
+        let gone = listed.keys.filter { deadlines[$0] == nil && settings[$0] == nil }
+        for name in gone.sorted() { effects.cancelTimer(name) }
+        let missing = deadlines.filter { name, time in
+            switch settings[name] {
+            case .at(let set)?: set != time
+            case .after?: false
+            case .never?: true
+            case nil: listed[name] != time
+            }
+        }
+        for (name, time) in missing.sorted(by: { $0.key < $1.key }) { effects.setTimer(name, at: time) }
+        listed = deadlines
+        settings = [:]
+        isChanged = false
+        ticksToSkip = deadlines.count / Self.deadlinesPerTick
+    }
+}
