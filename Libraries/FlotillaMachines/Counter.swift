@@ -29,6 +29,7 @@ public struct Counter: StateMachine {
         }
     }
 
+    public static var registryName: String { "counter" }
     public static var hasComparableSnapshots: Bool { true }
 
     private var value: Int64 = 0
@@ -45,7 +46,9 @@ public struct Counter: StateMachine {
         return value
     }
 
-    /// Does the same without reading the annotation.
+    public static func recognizesEncoded(_ command: UnsafeRawBufferPointer) -> Bool { command.count >= 8 }
+
+    /// Does the same as `apply` without reading the annotation.
     public mutating func applyEncoded(
         _ command: UnsafeRawBufferPointer, at context: ApplyContext, effects: inout Effects
     ) -> Int64? {

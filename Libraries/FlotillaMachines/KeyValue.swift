@@ -10,6 +10,8 @@ import NIOCore
 /// The index of a key also works as its version, since it only rises: a client that puts with `ifIndex` overwrites
 /// nobody else's update.
 public struct KeyValue: StateMachine {
+    public static var registryName: String { "kv" }
+
     var pairs = KeyTree()
     /// Whether the last piece of a snapshot was restored.
     var isRestored = false
@@ -35,6 +37,10 @@ public struct KeyValue: StateMachine {
             return pairs.remove(key) ? .deleted : .notFound
         }
         return .stored
+    }
+
+    public static func recognizesEncoded(_ command: UnsafeRawBufferPointer) -> Bool {
+        Command.plainPut(in: command) != nil
     }
 
     /// Handles puts without a condition, which most commands are. The key is used where it is in the log, without a

@@ -2,13 +2,24 @@ import FlotillaMachine
 
 extension MachineRegistry {
     /// The state machines that come with Flotilla: `KeyValue` as `kv`, `Counter` as `counter`, `Queue` as `queue`, and
-    /// `locks`, which clients use through the module `Flotilla`.
+    /// `Locks` as `locks`.
     public static var shipped: MachineRegistry {
         var registry = MachineRegistry()
-        registry.register(proven: KeyValue.self, as: "kv")
-        registry.register(proven: Counter.self, as: "counter")
-        registry.register(proven: Queue.self, as: "queue")
-        registry.register(proven: Locks.self, as: "locks")
+        registry.register(proven: KeyValue.self)
+        registry.register(proven: Counter.self)
+        registry.register(proven: Queue.self)
+        registry.register(proven: Locks.self)
         return registry
+    }
+
+    /// The state machines that come with Flotilla and your own, each under its `registryName`.
+    public static func shipped(and machines: any StateMachine.Type...) -> MachineRegistry {
+        var registry: MachineRegistry = shipped
+        for machine in machines where !registry.has(machine) { registry.register(machine) }
+        return registry
+    }
+
+    private func has<Machine: StateMachine>(_ machine: Machine.Type) -> Bool {
+        names(of: machine).contains(Machine.registryName)
     }
 }

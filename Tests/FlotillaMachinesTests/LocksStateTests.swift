@@ -59,6 +59,49 @@ import Testing
         #expect(throws: WireError.self) { try Locks(wholePiece: ByteBuffer(bytes: [1, 2, 3])) }
     }
 
+    @Test func `the claims of one session stand in line with those of others, also after a snapshot`() throws {
+        var locks = Locks()
+        let claims: [(session: UInt64, ticket: UInt64)] = [(1, 1), (1, 2), (2, 1), (1, 3)]
+        for (position, claim) in claims.enumerated() {
+            let command = Locks.Command.claim("a", ticket: claim.ticket, name: "\(position)")
+            let reply = locks.perform(command, by: claim.session, at: LogIndex(10) + position, version: 1)
+            #expect(reply == (position == 0 ? .granted(10) : .waiting(ahead: position)))
+        }
+        locks = try Locks(wholePiece: locks.encoded)
+        for (position, claim) in claims.enumerated() {
+            let context = QueryContext(index: 20, term: 1, machineVersion: 1)
+            guard case .owned(_, _, let waiting, let name) = locks.answer(Locks.Query(lock: "a"), at: context) else {
+                throw WireError(.malformed, "the lock is free")
+            }
+            #expect(name == "\(position)" && waiting == (position < 3 ? 1 : 0))
+            let command = Locks.Command.withdraw("a", ticket: claim.ticket)
+            #expect(locks.perform(command, by: claim.session, at: LogIndex(20) + position, version: 1) == .released)
+        }
+        #expect(locks.encoded == Locks().encoded)
+    }
+
+    @Test func `tokens rise from the floor in version 1, and a snapshot neither has nor loses the floor`() throws {
+        var settings = ByteBuffer()
+        Locks.Settings(tokenFloor: 1_000).encode(into: &settings)
+        let configuration = MachineConfiguration(cluster: try ClusterName("locks"), settings: settings)
+        var (old, locks) = (Locks(), Locks(configuration: configuration))
+        _ = old.perform(.acquire("a"), by: 1, at: 5)
+        try locks.restore(old.encoded)
+        #expect(locks.encoded == old.encoded)
+        #expect(locks.perform(.acquire("b"), by: 1, at: 6) == .granted(6))
+        #expect(locks.perform(.acquire("c"), by: 1, at: 7, version: 1) == .granted(1_000))
+        var restored = Locks(configuration: configuration)
+        try restored.restore(locks.encoded)
+        #expect(restored.perform(.acquire("d"), by: 1, at: 8, version: 1) == .granted(1_001))
+    }
+
+    @Test func `version 0 has no tickets`() {
+        var buffer = ByteBuffer()
+        Locks.Command.claim("a", ticket: 1, name: "").encode(into: &buffer)
+        var reader = WireReader(buffer)
+        #expect(throws: WireError.self) { try Locks.readCommand(from: &reader, at: 0) }
+    }
+
     @Test func `what is said to the machine and by it can be read again`() throws {
         func check<Value: WireCodable & Equatable>(_ value: Value) throws {
             var buffer = ByteBuffer()
@@ -70,6 +113,12 @@ import Testing
         }
         try check(Locks.Command.acquire("a"))
         try check(Locks.Command.release("a"))
+        try check(Locks.Command.claim("a", ticket: 3, name: "anna"))
+        try check(Locks.Command.withdraw("a", ticket: 3))
+        try check(Locks.Answer.owned(by: SessionID(1), 2, waiting: 3, name: "anna"))
+        try check(Locks.Answer.version(1))
+        try check(Locks.Granted(lock: "a", token: 7, ticket: 3, index: 5))
+        try check(Locks.Settings(tokenFloor: 9))
         for reply in [Locks.Reply.granted(7), .waiting(ahead: 8), .released, .notHeld, .full, .noSession] {
             try check(reply)
         }
@@ -82,10 +131,12 @@ import Testing
 
 extension Locks {
     /// Applies a command of a session as if it stood in a log.
-    fileprivate mutating func perform(_ command: Command, by session: UInt64, at index: LogIndex) -> Reply {
+    fileprivate mutating func perform(
+        _ command: Command, by session: UInt64, at index: LogIndex, version: MachineVersion = 0
+    ) -> Reply {
         var effects = Effects()
         let context = ApplyContext(
-            index: index, term: 1, time: LeaderTime(nanosecondsSince1970: 0), machineVersion: 0,
+            index: index, term: 1, time: LeaderTime(nanosecondsSince1970: 0), machineVersion: version,
             session: SessionID(session))
         return apply(command, at: context, effects: &effects)
     }

@@ -95,13 +95,29 @@ extension Queue {
     public struct Deliveries: WireCodable, Equatable, Sendable {
         /// The deliveries, in order.
         public var list: [Delivery]
+        /// The index at which the consumer got the latest of them; zero if that is not known. They are out of date if the
+        /// consumer has left after it.
+        public var since = LogIndex.zero
+
         /// A message with these deliveries.
         public init(list: [Delivery]) { self.list = list }
-        public func encode(into buffer: inout ByteBuffer) { buffer.writeList(list) { $1.encode(into: &$0) } }
+
+        /// Compares the deliveries.
+        public static func == (left: Self, right: Self) -> Bool { left.list == right.list }
+
+        public func encode(into buffer: inout ByteBuffer) {
+            let start = buffer.writerIndex
+            buffer.writeList(list) { $1.encode(into: &$0) }
+            // The longest message leaves no room for it.
+            guard since > .zero, buffer.writerIndex - start + 8 <= Limits.commandBytesMax else { return }
+            buffer.writeLittle(since.rawValue)
+        }
+
         public init(from reader: inout WireReader) throws(WireError) {
             list = try reader.list(limit: Int(Settings.prefetchMax)) { (reader) throws(WireError) -> Delivery in
                 try Delivery(from: &reader)
             }
+            if reader.remaining >= 8 { since = try reader.index() }
         }
     }
 }

@@ -1,17 +1,19 @@
 import DequeModule
 import FlotillaMachine
 import FlotillaWire
+import NIOCore
 
 /// Delivers messages to consumers.
 extension Queue {
     /// Delivers ready messages to consumers that may hold more, round robin.
-    mutating func deliverReady(at index: LogIndex, _ effects: inout Effects) {
+    mutating func deliverReady(at context: ApplyContext, _ effects: inout Effects) {
         var outgoing: [(session: SessionID, deliveries: [Delivery])] = []
-        while let id = ready.first, let position = nextConsumer() {
+        while let id = ready.first, let position = nextConsumer(at: context.machineVersion) {
             ready.removeFirst()
             let session = consumers[position].session
-            entries[id]?.deliver(to: consumers[position], at: index)
+            entries[id]?.deliver(to: consumers[position], at: context.index)
             consumers[position].held.insert(inOrder: id)
+            consumers[position].heldBytes += entries[id]?.body.readableBytes ?? 0
             turn = (position + 1) % consumers.count
             guard let delivery = delivery(id) else { continue }
             if let place = outgoing.firstIndex(where: { $0.session == session }) {
@@ -24,10 +26,10 @@ extension Queue {
     }
 
     /// The position of the next consumer that may hold more.
-    private func nextConsumer() -> Int? {
+    private func nextConsumer(at version: MachineVersion) -> Int? {
         for step in consumers.indices {
             let position = (turn + step) % consumers.count
-            if consumers[position].held.count < consumers[position].prefetch { return position }
+            if consumers[position].hasRoom(at: version) { return position }
         }
         return nil
     }
@@ -41,7 +43,19 @@ extension Queue {
         while !rest.isEmpty {
             let part = Self.batch(of: rest)
             rest = rest.dropFirst(part.count)
-            effects.send(Deliveries(list: Array(part)), to: session)
+            var message = Deliveries(list: Array(part))
+            message.since = part.lazy.compactMap { entries[$0.id]?.since }.max() ?? .zero
+            effects.send(message, to: session)
         }
+    }
+}
+
+extension Queue.Consumer {
+    /// Whether it may get another message.
+    fileprivate func hasRoom(at version: MachineVersion) -> Bool {
+        guard held.count < prefetch else { return false }
+        guard version >= 2, let working else { return true }
+        // By the message that waits, its client notices that it wants to work on more.
+        return held.count <= working || heldBytes < Queue.Settings.prefetchBytes
     }
 }

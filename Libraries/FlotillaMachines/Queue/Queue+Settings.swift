@@ -16,6 +16,9 @@ extension Queue {
         static let keysKept = 16_384
         /// The most messages that a consumer may hold.
         package static let prefetchMax: UInt32 = 4_096
+        /// A consumer that holds so many bytes gets only the messages that it works on, and one more. Otherwise the replies
+        /// to its commands would wait behind deliveries.
+        static let prefetchBytes = 4 << 20
         /// The most messages in an answer. The other limit, of bytes, also holds for what is sent to a consumer at
         /// once.
         static let pageMax: UInt32 = 1_000

@@ -11,7 +11,7 @@ import NIOCore
 /// Other pieces: the byte 2 and a list of messages. A message is its number (8), its deliveries (4), how many of them
 /// no longer count (4), whether it is a dead letter (1), its holder (8, 0 for none), and its body (a block).
 ///
-/// While the cluster runs version 1 of the machine, the first byte of the first piece is 3 and that of the others 4. Behind
+/// From version 1 of the machine on, the first byte of the first piece is 3 and that of the others 4. Behind
 /// a consumer stands how many messages it works on, plus 1 (4, 0 if it has not said that). At the end of the first piece
 /// are the limits that were changed (`LimitChanges`). Behind the body of a message are the index at which its holder got it
 /// (8) and the time until which it waits (8, 0 for none).
@@ -182,6 +182,7 @@ extension Queue {
                 throw WireError(.malformed, "message \(message.id) is held by \(holder), which is no consumer")
             }
             consumers[position].held.append(message.id)
+            consumers[position].heldBytes += message.entry.body.readableBytes
         } else if message.due.nanosecondsSince1970 > 0 {
             dueTimes[message.id] = message.due
             delayed.append(Delayed(due: message.due, id: message.id))

@@ -16,7 +16,7 @@ import NIOCore
 /// others were waiting at the client.
 ///
 /// Version 1 has that, messages that wait until a time, and limits that change. Commands and snapshots of version 0 stay
-/// as they were.
+/// as they were. From version 2 on, such a consumer is sent at most 4 MiB beyond the messages that it works on.
 ///
 /// The machine shows the use of effects: deliveries are messages to sessions, and the leader monitors the consumers.
 public struct Queue: StateMachine {
@@ -57,7 +57,11 @@ public struct Queue: StateMachine {
         /// The numbers of the messages that it holds, ascending. They match `Entry.holder`, so a snapshot needs no list
         /// of its own.
         var held = Deque<UInt64>()
+        /// The bytes of these messages.
+        var heldBytes = 0
     }
+
+    public static var registryName: String { "queue" }
 
     /// The version of the machine that the cluster runs.
     var version: MachineVersion = 0
@@ -104,7 +108,7 @@ public struct Queue: StateMachine {
 
     // MARK: Commands
 
-    public static var versions: ClosedRange<MachineVersion> { 0...1 }
+    public static var versions: ClosedRange<MachineVersion> { 0...2 }
 
     public static func readCommand(
         from reader: inout WireReader, at version: MachineVersion
@@ -113,7 +117,7 @@ public struct Queue: StateMachine {
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
         let next = delayed.first
         let reply = perform(command, at: context, &effects)
-        deliverReady(at: context.index, &effects)
+        deliverReady(at: context, &effects)
         if delayed.first != next { setTimer(&effects) }
         return reply
     }
@@ -153,7 +157,7 @@ public struct Queue: StateMachine {
         case .versionChanged(_, let next): version = next
         case .nodeUp, .nodeDown: break
         }
-        deliverReady(at: context.index, &effects)
+        deliverReady(at: context, &effects)
     }
 
     /// Monitors the consumers, and sends them all messages that they hold again: the previous leader's may be lost. Sets
@@ -249,6 +253,7 @@ public struct Queue: StateMachine {
         entries[id]?.holder = nil
         guard let position = position(of: holder) else { return }
         consumers[position].held.remove(id)
+        consumers[position].heldBytes -= entries[id]?.body.readableBytes ?? 0
     }
 
     /// Makes a message ready again, or a dead letter if it was delivered too often.

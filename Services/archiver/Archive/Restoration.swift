@@ -2,6 +2,7 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaStorage
 import FlotillaWire
+import Foundation
 import NIOCore
 
 /// Makes a new cluster of what was kept of another.
@@ -108,11 +109,22 @@ struct Restoration {
     private func make(_ place: ServerPlace, _ cluster: ClusterID) async throws {
         let request = ArchiveRequest.RestoreServer(
             cluster: cluster, name: name, uid: place.uid, machine: source.machine,
-            machineConfiguration: source.machineConfiguration, timeoutMilliseconds: 0)
+            machineConfiguration: settings(), timeoutMilliseconds: 0)
         report("making \(place.id)")
         try await retrying.run("\(place.id) to be made") {
             try await client.restoreServer(request, at: place.address, timeout: .seconds(10))
         }
+    }
+
+    /// The settings of the new cluster's machine. Locks get a floor for their tokens, since the old cluster may have granted
+    /// any number after the backup. The floor is the time in microseconds, which rises faster than tokens do.
+    private func settings() -> ByteBuffer {
+        guard source.machine == Locks.registryName else { return source.machineConfiguration }
+        let floor = LogIndex(UInt64(max(0, Date().timeIntervalSince1970 * 1_000_000)))
+        report("tokens of locks begin at \(floor), if the cluster runs version 1 of the machine")
+        var bytes = ByteBuffer()
+        Locks.Settings(tokenFloor: floor).encode(into: &bytes)
+        return bytes
     }
 
     private func address(of node: NodeName) async throws -> NodeAddress {
