@@ -51,6 +51,9 @@ extension RaftServer {
     /// Whether this leader appends what is proposed to it. `propose` tells why it does not.
     public var takesProposals: Bool { role == .leader && transferTarget == nil && !isRetiring && endIndex == nil }
 
+    /// Whether every other voter has confirmed entries of this leader in its term.
+    package var hasReachedAllVoters: Bool { peers.allSatisfy { !$0.isVoter || $0.progress.match > .zero } }
+
     /// What this server knows about the other members. Replication state is meaningful on a leader only.
     public var peerOverview: [PeerOverview] {
         peers.map { peer in

@@ -244,6 +244,8 @@ public final class Kernel {
     var replacedClusters: Set<ClusterID> = []
     /// Says which entries are being applied, so that the next start knows which have crashed the node.
     let applyMark: ApplyMark
+    /// Runs code so that a trap in it does not end the process, and returns whether it came to its end. Set by the runtime.
+    package var survives: ((@escaping () -> Void) -> Bool)?
 
     // MARK: Storage
 

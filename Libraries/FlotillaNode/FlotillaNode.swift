@@ -13,9 +13,7 @@ import Synchronization
 /// A node. It hosts members of any number of clusters, and serves other nodes and clients on one port.
 ///
 /// ```swift
-/// var machines = MachineRegistry.shipped          // from FlotillaMachines: `kv`, `counter`, `queue` and `locks`
-/// machines.register(Adder.self, as: "adder")
-/// let node = FlotillaNode(configuration: configuration, machines: machines)
+/// let node = FlotillaNode(configuration: configuration, machines: .shipped(and: Adder.self))
 /// try await ServiceGroup(services: [node], logger: node.logger).run()
 /// ```
 ///
@@ -193,7 +191,7 @@ public final class FlotillaNode: Service {
     ) async throws -> any Channel {
         let address = configuration.listen
         do {
-            return try await ServerBootstrap(group: loop)
+            let bootstrap = ServerBootstrap(group: loop)
                 .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
                 .serverChannelOption(.backlog, value: 256)
                 .serverChannelOption(.autoRead, value: false)
@@ -208,7 +206,10 @@ public final class FlotillaNode: Service {
                         try runtime.accept(channel)
                     }
                 }
-                .bind(host: address.host, port: Int(address.port)).get()
+            if let socket = configuration.reservedPort?.take() {
+                return try await bootstrap.withBoundSocket(socket).get()
+            }
+            return try await bootstrap.bind(host: address.host, port: Int(address.port)).get()
         } catch {
             throw FlotillaError(.unreachable, "can't listen on \(address): \(error)")
         }
@@ -239,6 +240,7 @@ public final class FlotillaNode: Service {
                 seeds: configuration.peers, recovered: recovered, seed: .random(in: .min ... .max),
                 now: NodeRuntime.now, wallClock: flotilla_wall_nanoseconds(),
                 applyMark: applyMark)
+            kernel.survives = SpareThread().survives
             let security = files.settings.map { settings in
                 NodeSecurity(settings, mode: files.mode, on: loop) { isPaused in listener.pauseAccepting(isPaused) }
             }

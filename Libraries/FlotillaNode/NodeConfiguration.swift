@@ -9,6 +9,8 @@ public struct NodeConfiguration: Sendable {
     public var name: NodeName
     /// The address to listen on. With port 0, the system chooses one.
     public var listen: NodeAddress
+    /// A socket that is bound to `listen` already.
+    package var reservedPort: ReservedPort?
     /// The address that other nodes and clients use, if it differs from `listen`. `nil` by default.
     public var advertise: NodeAddress?
     /// The directory of the node's data. It is created if it does not exist.

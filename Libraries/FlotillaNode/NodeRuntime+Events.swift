@@ -96,6 +96,14 @@ extension NodeRuntime {
                 """)
         case .effectDropped(let server, let reason):
             logger.error("dropped an effect of the state machine of \(server): \(reason)")
+        case .commandsSkipped(let server, let index, let reason, let total):
+            logger.error(
+                "\(server) has skipped the command at index \(index), which it can't read (\(total) skipped in all): \(reason)"
+            )
+        case .trapCaught(let server):
+            logger.error(
+                "the state machine of \(server) has trapped on a query, or while it read a command; that call was refused"
+            )
         case .memberRefused(let cluster, let node, let reason):
             logger.warning("the member of \(cluster) on node \(node) can not be started: \(reason)")
         case .snapshotFailed(let server, let reason):

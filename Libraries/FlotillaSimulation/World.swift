@@ -379,6 +379,7 @@ package final class World {
             report.count("damaged servers")
             guard machines == nil, !computers[host].isDamaged, !errs(server, on: host) else { break }
             fail(.recovery, "\(server) asks to be replaced, on a disk that nobody has damaged: \(reason)")
+        case .commandsSkipped: report.count("skipped commands")
         case .memberMoved: report.count("members moved")
         case .moveEndedEarly: report.count("moves that ended early")
         case .forgottenByFleet: report.count("nodes that learn that they are forgotten")
@@ -387,7 +388,7 @@ package final class World {
         case .endRefused: report.count("ends of clusters that are refused")
         case .diskRecovered, .peerUp, .peerRefused, .peerDown, .leaderChanged, .serverStarted, .serverStopped,
             .serverDeleted, .dataNotKept, .effectDropped, .memberRefused, .roomAgain, .emptyNodeIsOutOfReach,
-            .changeRequested, .nodeMarked, .formatLevelTaken:
+            .changeRequested, .nodeMarked, .formatLevelTaken, .trapCaught:
             break
         }
     }

@@ -8,6 +8,32 @@ import Testing
 /// A state machine that ends the process of its node.
 @Suite(.serialized, .withoutCertificates("its node takes no certificates"))
 struct TrapTests {
+    /// The messages of the node's machine `Picky`.
+    private struct Numbers: StateMachine {
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ command: Int64, at context: ApplyContext, effects: inout Effects) -> Int64 { command }
+        func answer(_ query: Int64, at context: QueryContext) -> Int64 { query }
+    }
+
+    @Test(arguments: [true, false])
+    func `a query or a command that traps ends one node at most, however often it is sent`(isQuery: Bool) async throws {
+        try await LocalCluster.with(3, program: "TrapNode") { cluster in
+            let client = try await cluster.client(timeout: .seconds(20))
+            let name = try ClusterName("picky")
+            _ = try await client.startCluster(name, machine: "Picky", nodes: cluster.names)
+            let picky = client.cluster(name, of: Numbers.self)
+            #expect(try await picky.process(1).reply == 1)
+            for _ in 0..<5 {
+                let error = await #expect(throws: FlotillaError.self) {
+                    if isQuery { _ = try await picky.query(13) } else { try await picky.process(13) }
+                }
+                #expect(error?.message.contains("traps on this") == true, "\(String(describing: error))")
+            }
+            #expect(try await picky.process(9).reply == 3)
+            #expect(try await picky.query(7) == 2)
+            await client.shutdown()
+        }
+    }
     @Test func `a machine that traps ends its node twice, and then only its own server`() async throws {
         try await LocalCluster.with(1, program: "TrapNode") { cluster in
             func overview() async throws -> NodeOverview.Server? {

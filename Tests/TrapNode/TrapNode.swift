@@ -25,7 +25,25 @@ struct Trapper: StateMachine {
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
 }
 
-/// A node with that machine. It takes the flags of `flotilla-node` that tests need.
+/// A machine that traps on the query 13, and while it reads the command 13.
+struct Picky: StateMachine {
+    init(configuration: MachineConfiguration) {}
+
+    static func readCommand(from reader: inout WireReader, at version: MachineVersion) throws(WireError) -> Int64 {
+        try Int64(from: &reader).inverse
+    }
+
+    mutating func apply(_ command: Int64, at context: ApplyContext, effects: inout Effects) -> Int64 { command }
+
+    func answer(_ query: Int64, at context: QueryContext) -> Int64 { query.inverse }
+}
+
+extension Int64 {
+    /// The division by zero that a machine's author has not thought of.
+    fileprivate var inverse: Int64 { 12 / (13 - self) }
+}
+
+/// A node with these machines. It takes the flags of `flotilla-node` that tests need.
 @main
 struct TrapNode {
     static func main() async throws {
@@ -41,7 +59,11 @@ struct TrapNode {
         // Without these a test waits until the disk has taken in the first log file, whatever else writes there.
         if let size = Int(value("--command-max-bytes")) { configuration.kernel.commandBytes = size }
         if let size = Int(value("--wal-max-size-bytes")) { configuration.walFileBytes = size }
-        var machines = MachineRegistry.shipped
+        for (flag, peer) in zip(CommandLine.arguments, CommandLine.arguments.dropFirst()) where flag == "--peer" {
+            let parts = peer.split(separator: "=").map(String.init)
+            configuration.peers.append((try NodeName(parts[0]), try NodeAddress(parts[1])))
+        }
+        var machines = MachineRegistry.shipped(and: Picky.self)
         machines.register(Trapper.self, as: "trapper")
         let node = FlotillaNode(configuration: configuration, machines: machines) { address in
             FileHandle.standardOutput.write(Data("ready \(name) \(address)\n".utf8))

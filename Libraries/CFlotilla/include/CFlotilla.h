@@ -62,6 +62,22 @@ void flotilla_release_traps(void);
 /// goes with the thread. Without memory for it the thread goes on as it is.
 void flotilla_take_signal_stack(void);
 
+/// A thread on which a trap does not end the process.
+struct flotilla_spare;
+
+/// Starts such a thread; NULL if the system refuses.
+struct flotilla_spare *flotilla_start_spare(void);
+
+/// Runs a function on the thread, and waits for it. False if it has trapped. The thread then sleeps for ever, and the spare is
+/// released.
+bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void *context);
+
+/// Ends the thread, and releases the spare.
+void flotilla_stop_spare(struct flotilla_spare *spare);
+
+/// For the handler of traps. If the calling thread runs a function as a spare, reports the trap and never returns.
+void flotilla_park_if_spare(void);
+
 /// How many files the process may have open, sockets included.
 uint64_t flotilla_open_files_limit(void);
 

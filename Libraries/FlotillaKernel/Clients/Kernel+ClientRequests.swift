@@ -34,7 +34,10 @@ extension Kernel {
             withServer(uid, link, correlation) { changeMembers(of: $0, change, waits: waits, ticket) }
         case .openSession(let uid, let home, let timeout):
             let ticket = ticket(correlation, on: link, timeout: timeout)
-            withServer(uid, link, correlation) { openSession(of: $0, home: home, for: ticket) }
+            withServer(uid, link, correlation) { openSession(of: $0, home: home, lease: nil, for: ticket) }
+        case .openSessionWithLease(let uid, let home, let timeout, let lease):
+            let ticket = ticket(correlation, on: link, timeout: timeout)
+            withServer(uid, link, correlation) { openSession(of: $0, home: home, lease: lease, for: ticket) }
         case .keepSessions(let uid, let sessions):
             withServer(uid, link, correlation) { renew(sessions, correlation, of: $0, over: link) }
         case .endSessions(let uid, let sessions):
@@ -44,9 +47,8 @@ extension Kernel {
         case .auxCommand(let uid, let command, .askConsistently):
             withServer(uid, link, correlation) { askConsistently(command, correlation, of: $0, over: link) }
         case .auxCommand(let uid, let command, let call):
-            withServer(uid, link, correlation) {
-                respond(answerAux(command, waits: call == .ask, of: $0), to: link, correlation: correlation)
-            }
+            let ticket = ticket(correlation, on: link, timeout: 0)
+            withServer(uid, link, correlation) { answerAux(command, waits: call == .ask, of: $0, ticket) }
         case .deleteCluster(let uid, let timeout):
             let ticket = ticket(correlation, on: link, timeout: timeout)
             withServer(uid, link, correlation) { deleteCluster(of: $0, ticket) }

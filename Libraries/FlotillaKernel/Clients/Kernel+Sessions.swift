@@ -9,7 +9,12 @@ import NIOCore
 extension Kernel {
     // MARK: Opening
 
-    func openSession(of server: HostedServer, home: NodeName?, for ticket: RequestTicket) {
+    /// - Parameter lease: in milliseconds, if the client has chosen one.
+    func openSession(of server: HostedServer, home: NodeName?, lease: UInt32?, for ticket: RequestTicket) {
+        if let lease, !Limits.chosenLeases.contains(lease) {
+            let reason = "a lease of \(lease) ms, \(Limits.chosenLeases) are possible"
+            return respond(.error(FlotillaError(.invalidArgument, reason)), to: ticket)
+        }
         if let refusal = refusalOfSession(by: server, on: ticket.link) {
             return respond(.error(refusal), to: ticket)
         }
@@ -17,7 +22,12 @@ extension Kernel {
             return respond(.error(notLeader(server)), to: ticket)
         }
         var body = ByteBuffer()
-        if let home { body.writeText(home.description) }
+        if server.core.configuration.formatLevel >= .sessionLeases {
+            body.writeText(home?.description ?? "")
+            body.writeLittle(lease ?? UInt32(clamping: configuration.sessionLease.wholeMilliseconds))
+        } else if let home {
+            body.writeText(home.description)
+        }
         append(.sessionRegister, body: body, at: index, for: server)
         server.sessions.waiters.append((index, server.core.term, ticket))
         markDirty(server)
@@ -48,7 +58,7 @@ extension Kernel {
             }
             server.sessions.lastSeen[id] = now
             if let link = links[waiter.ticket.link] { attach([id], of: server, to: link) }
-            let lease = UInt32(clamping: configuration.sessionLease.wholeMilliseconds)
+            let lease = UInt32(clamping: lease(of: id, in: server).wholeMilliseconds)
             respond(.sessionOpened(SessionOpened(id: id, leaseMilliseconds: lease)), to: waiter.ticket)
         }
         // Entries that another leader has replaced are the last ones. Later requests have lower indexes, and would wait
@@ -61,7 +71,15 @@ extension Kernel {
         }
     }
 
+    /// The lease that a session began with, or this node's if the entry names none.
+    private func lease(of session: UInt64, in server: HostedServer) -> Duration {
+        server.machine.sessions.lease(of: session) ?? configuration.sessionLease
+    }
+
     // MARK: Keeping alive
+
+    /// Answers a keep-alive once a majority has confirmed the leader. A later leader then begins after the client has sent
+    /// it, and grants a whole lease from there. Without that, a deposed leader would promise what it can't keep.
 
     func renew(_ sessions: [UInt64], _ correlation: UInt64, of server: HostedServer, over link: Link) {
         attach(sessions, of: server, to: link)
@@ -74,38 +92,35 @@ extension Kernel {
             return respond(.error(notLeader(server)), to: link, correlation: correlation)
         }
         for id in sessions where server.machine.sessions.contains(id) { server.sessions.lastSeen[id] = now }
-        let unknown = sessions.filter { !server.machine.sessions.contains($0) }
-        if let gone = unknown.first(where: { wouldKnow($0, server) }) {
-            respond(.error(Self.expired(gone, in: server.creation.clusterName)), to: link, correlation: correlation)
-        } else if let ending = sessions.first(where: server.sessions.ending.contains) {
-            // It has not ended yet, but its client must not count on another lease.
-            let reason = "session \(ending) of \(server.creation.clusterName) is ending"
-            respond(.error(FlotillaError(.busy, reason)), to: link, correlation: correlation)
-        } else if !unknown.isEmpty, knowsAllSessions(server) {
-            lookUpConsistently(unknown, correlation, in: server, for: link.id)
-        } else {
-            respond(.done, to: link, correlation: correlation)
+        if let refusal = refusalToKeep(sessions, by: server, isConfirmed: false) {
+            return respond(.error(refusal), to: link, correlation: correlation)
+        }
+        // Only this kernel calls the closure, so it is alive then.
+        respondOnceConfirmed(server, to: link.id, correlation: correlation, needsMachine: true) {
+            [unowned self, weak server] _ in
+            guard let server else { return .error(FlotillaError(.unknownServer, "the server is gone")) }
+            return refusalToKeep(sessions, by: server, isConfirmed: true).map(ClientResponse.error) ?? .done
+        }
+    }
+
+    /// Why a client can't count on another lease for these sessions; `nil` if nothing is known against it.
+    ///
+    /// - Parameter isConfirmed: whether a majority has confirmed the leader. Before that, a session that is later than all
+    ///   that the leader has applied may be that of a newer leader.
+    private func refusalToKeep(_ sessions: [UInt64], by server: HostedServer, isConfirmed: Bool) -> FlotillaError? {
+        let cluster = server.creation.clusterName
+        let table = server.machine.sessions
+        if let gone = sessions.first(where: { !table.contains($0) && (isConfirmed || wouldKnow($0, server)) }) {
+            return FlotillaError(.sessionExpired, "\(cluster) knows session \(gone) no more")
+        }
+        return sessions.first(where: server.sessions.ending.contains).map {
+            FlotillaError(.busy, "session \($0) of \(cluster) is ending")
         }
     }
 
     /// Whether a server has applied the entry that begins a session: the number of a session is the index of that entry.
     func wouldKnow(_ session: UInt64, _ server: HostedServer) -> Bool {
         server.failure == nil && server.hasMachine && session <= server.applied.rawValue
-    }
-
-    /// Answers a keep-alive for sessions that are later than all that a leader has applied. They never began, or a newer
-    /// leader has opened them. So they have expired only if a majority confirms this leader.
-    private func lookUpConsistently(
-        _ sessions: [UInt64], _ correlation: UInt64, in server: HostedServer, for link: LinkID
-    ) {
-        let cluster = server.creation.clusterName
-        respondOnceConfirmed(server, to: link, correlation: correlation, needsMachine: true) { machine in
-            sessions.first { !machine.sessions.contains($0) }.map { .error(Self.expired($0, in: cluster)) } ?? .done
-        }
-    }
-
-    private static func expired(_ session: UInt64, in cluster: ClusterName) -> FlotillaError {
-        FlotillaError(.sessionExpired, "\(cluster) knows session \(session) no more")
     }
 
     /// Only a leader that has applied everything from before its term knows which sessions there are.
@@ -165,9 +180,9 @@ extension Kernel {
     func extendLeases(by pause: Duration) {
         let earliest = now + Self.catchUpTime
         for case let server? in servers {
-            server.sessions.lastSeen = server.sessions.lastSeen.mapValues { seen in
-                let end = seen + pause + configuration.sessionLease
-                return seen + pause + (earliest - end)
+            for (id, seen) in server.sessions.lastSeen {
+                let end = seen + pause + lease(of: id, in: server)
+                server.sessions.lastSeen[id] = seen + pause + (earliest - end)
             }
         }
     }
@@ -192,7 +207,7 @@ extension Kernel {
             // Sessions that an earlier leader has seen get a whole lease from this one.
             let seen = server.sessions.lastSeen[id] ?? now
             server.sessions.lastSeen[id] = seen
-            if seen + configuration.sessionLease <= now { silent.append(id) }
+            if seen + lease(of: id, in: server) <= now { silent.append(id) }
         }
         // Those that can't end now are still silent at the next check.
         _ = end(Array(silent.prefix(Limits.sessionsPerRequest)), of: server)

@@ -47,8 +47,8 @@ extension Kernel {
             server.logClock.advance(to: now, towards: time)
         }
         let shown = LeaderTime(nanosecondsSince1970: server.logClock.time)
-        if server.monitors.isLate(at: shown, now) {
-            server.monitors.moveTimers(to: shown, at: now)
+        if server.monitors.timers.isLate(at: shown, now) {
+            server.monitors.timers.move(to: shown, at: now)
             arm(server)
         }
         return shown

@@ -113,6 +113,7 @@ extension Kernel {
             halt(server, error, isLocal: error.isOfVersion)
         }
         server.counters.entriesApplied += UInt64(server.applied.next - first)
+        if !issued.skipped.isEmpty { noteSkipped(issued.skipped, by: server) }
         let isOthers = !server.monitors.isMember
         for effect in issued.list where !skipsEffects || effect.isRepeatable {
             if isOthers, effect.isOfOneMember { continue }

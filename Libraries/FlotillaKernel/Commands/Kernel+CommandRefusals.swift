@@ -34,6 +34,12 @@ extension Kernel {
         return refusalForRoom(on: link, count: count, bytes: bytes)
     }
 
+    /// The error for commands that a new leader can't check yet. Clients send them again.
+    func versionIsUnknown(_ server: HostedServer) -> FlotillaError {
+        FlotillaError(
+            .busy, "\(server.creation.id) has just begun to lead, and can't say yet which version its machine runs")
+    }
+
     /// Why a leader whose machine has failed takes no commands; `nil` if the machine works.
     func refusalOfHalted(_ server: HostedServer) -> FlotillaError? {
         guard let failure = server.failure else { return nil }

@@ -89,23 +89,12 @@ extension Kernel {
     private func error(
         for refusal: Replies.Refusal, of index: LogIndex, by server: HostedServer
     ) -> FlotillaError {
-        let machine = server.creation.machine
-        guard refusal == .unreadable, let version = registry.versions(of: machine)?.upperBound,
-            isReadable(index, at: version, by: server)
-        else { return error(for: refusal, by: server) }
-        return FlotillaError(
-            .unsupported,
-            "\(server.creation.clusterName) runs an earlier version of the machine '\(machine)', which does not know this "
-                + "command: it runs version \(version) once the nodes of all its members have that, and the upgrade is finished"
-        )
-    }
-
-    private func isReadable(_ index: LogIndex, at version: MachineVersion, by server: HostedServer) -> Bool {
-        guard var command = server.table.entry(at: index) else { return false }
+        guard refusal == .unreadable, var command = server.table.entry(at: index) else {
+            return error(for: refusal, by: server)
+        }
         command.moveReaderIndex(forwardBy: EntryHeader.byteCount)
-        guard let prefix = command.withUnsafeReadableBytes({ CommandPrefix.length(in: $0) }) else { return false }
-        command.moveReaderIndex(forwardBy: prefix)
-        return server.machine.canRead(command, at: version)
+        command.moveReaderIndex(forwardBy: command.withUnsafeReadableBytes { CommandPrefix.length(in: $0) } ?? 0)
+        return unreadable(command, because: nil, by: server)
     }
 
     func replyTooLong(_ length: Int) -> FlotillaError {

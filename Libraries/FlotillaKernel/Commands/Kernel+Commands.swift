@@ -23,7 +23,9 @@ extension Kernel {
             let error = FlotillaError(.unknownServer, "node \(identity.name) hosts no server \(uid)")
             return try refuse(items, count: count, server: uid, error, on: link)
         }
-        if let refusal = refusalOfCommands(by: server, on: link, count: count, bytes: items.readableBytes) {
+        if let refusal = refusalOfCommands(by: server, on: link, count: count, bytes: items.readableBytes)
+            ?? (isVersionKnown(to: server) ? nil : versionIsUnknown(server))
+        {
             server.counters.rejectedCommands += UInt64(count)
             if refusal.code == .busy { server.counters.busyRejections += UInt64(count) }
             return try refuse(items, count: count, server: uid, refusal, on: link)
@@ -57,7 +59,21 @@ extension Kernel {
         case prefix
     }
 
-    /// Appends commands to the log. Those that are too long for this node, or come too early, are rejected alone.
+    /// The commands of a frame while they are appended.
+    private struct Intake {
+        let items: ByteBuffer
+        let check: CommandCheck
+        let knowsSessions: Bool
+        /// The offsets of the items that the machine traps on.
+        let trapping: [Int]
+        var appended: [AppendedItem] = []
+        /// The commands that are too long for this node, come too early, or can't be read.
+        var refused: [(correlation: UInt64, error: FlotillaError)] = []
+        var fault: ItemFault?
+    }
+
+    /// Appends commands to the log. Those that are too long for this node, come too early, or can't be read are rejected
+    /// alone.
     ///
     /// - Returns: how many bytes the items had.
     /// - Throws: `WireError` for a broken item. The commands before it are appended.
@@ -67,32 +83,24 @@ extension Kernel {
         let first = server.core.lastIndex.next
         var index = first
         var position = 0
-        var fault: ItemFault?
-        var appended: [AppendedItem] = []
-        let knowsSessions = knowsSessions(server)
-        var tooLong: [UInt64] = []
-        var tooEarly: [UInt64] = []
+        let check = commandCheck(of: server)
+        var intake = Intake(
+            items: items, check: check, knowsSessions: knowsSessions(server),
+            trapping: trappingItems(in: items, count: count, at: check.version, of: server))
         let time = entryTime(for: server)
         let term = server.core.term
         items.withUnsafeReadableBytes { bytes in
-            while index - first + tooLong.count + tooEarly.count < count, fault == nil {
-                if let correlation = skipTooLong(in: bytes, at: &position) {
-                    tooLong.append(correlation)
-                    continue
-                }
-                if !knowsSessions, let correlation = skipTooEarly(in: bytes, at: &position) {
-                    tooEarly.append(correlation)
-                    continue
-                }
+            while index - first + intake.refused.count < count, intake.fault == nil {
+                if skipIfRefused(in: bytes, at: &position, by: server, &intake) { continue }
                 // All commands that fit into one batch are encoded in one go, directly into the log's buffer.
                 let rest = bytes.count - position
-                let left = count - tooLong.count - tooEarly.count - (index - first)
+                let left = count - intake.refused.count - (index - first)
                 let more = left * (EntryHeader.byteCount - CommandBatch.itemByteCount)
                 let room = max(min(rest + more, Limits.appendBytes), nextEntryLength(in: bytes, at: position))
                 openBatch(of: server, at: index, reserving: min(room, Limits.appendBytes))
                 encode(
                     bytes, &position, from: &index, through: index + (left - 1), room: room, term: term, time: time,
-                    into: server, link: link, knowsSessions: knowsSessions, appended: &appended, fault: &fault)
+                    into: server, link: link, &intake)
             }
         }
         let taken = index - first
@@ -104,16 +112,16 @@ extension Kernel {
             server.commitClock.appended(through: first + (taken - 1), count: taken, at: now)
             server.counters.commandBytes += UInt64(position)
         }
-        if !appended.isEmpty { answerAppended(appended, of: server, to: link) }
-        if !tooLong.isEmpty {
-            let reason = "the limit of \(identity.name) is \(configuration.commandBytes) bytes (command-max-bytes)"
-            reject(tooLong, server: server.uid, FlotillaError(.tooLarge, reason), on: link)
+        if !intake.appended.isEmpty { answerAppended(intake.appended, of: server, to: link) }
+        server.counters.rejectedCommands += UInt64(intake.refused.count)
+        var refused = intake.refused[...]
+        while let error = refused.first?.error {
+            // Consecutive commands with the same error share a frame.
+            let run = refused.prefix { $0.error == error }
+            refused = refused.dropFirst(run.count)
+            reject(run.map(\.correlation), server: server.uid, error, on: link)
         }
-        if !tooEarly.isEmpty {
-            let reason = "\(server.creation.id) has just begun to lead, and can't say yet which sessions have ended"
-            reject(tooEarly, server: server.uid, FlotillaError(.busy, reason), on: link)
-        }
-        if let fault { throw WireError(.malformed, "command \(taken) of a frame: \(describe(fault))") }
+        if let fault = intake.fault { throw WireError(.malformed, "command \(taken) of a frame: \(describe(fault))") }
         return position
     }
 
@@ -161,28 +169,34 @@ extension Kernel {
         markDirty(link)
     }
 
-    /// Skips the next item if it is complete and longer than this node allows.
+    /// Refuses the next item without reading its command, if it is complete and there is a reason.
     ///
-    /// - Returns: its correlation.
-    private func skipTooLong(in bytes: UnsafeRawBufferPointer, at position: inout Int) -> UInt64? {
+    /// - Returns: whether it was refused.
+    private func skipIfRefused(
+        in bytes: UnsafeRawBufferPointer, at position: inout Int, by server: HostedServer, _ intake: inout Intake
+    ) -> Bool {
         let length = nextEntryLength(in: bytes, at: position) - EntryHeader.byteCount
-        guard length > configuration.commandBytes else { return nil }
-        defer { position += CommandBatch.itemByteCount + length }
-        return UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: position + 8, as: UInt64.self))
-    }
-
-    /// Skips the next item if it is complete, belongs to a session, and asks for an answer as soon as it is appended.
-    /// The answer might be wrong: if the session has ended, the command is skipped in the log.
-    ///
-    /// - Returns: its correlation.
-    private func skipTooEarly(in bytes: UnsafeRawBufferPointer, at position: inout Int) -> UInt64? {
-        let length = nextEntryLength(in: bytes, at: position) - EntryHeader.byteCount
-        guard length > 0 else { return nil }
+        guard length > 0 else { return false }
         let start = position + CommandBatch.itemByteCount
-        let body = UnsafeRawBufferPointer(rebasing: bytes[start..<start + length])
-        guard Self.isAppendOfSession(body) else { return nil }
-        defer { position = start + length }
-        return UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: position + 8, as: UInt64.self))
+        let error: FlotillaError
+        if length > configuration.commandBytes {
+            let reason = "the limit of \(identity.name) is \(configuration.commandBytes) bytes (command-max-bytes)"
+            error = FlotillaError(.tooLarge, reason)
+        } else if !intake.knowsSessions,
+            Self.isAppendOfSession(UnsafeRawBufferPointer(rebasing: bytes[start..<start + length]))
+        {
+            // Its client wants an answer as soon as it is appended. That would be wrong if the session has ended.
+            let reason = "\(server.creation.id) has just begun to lead, and can't say yet which sessions have ended"
+            error = FlotillaError(.busy, reason)
+        } else if intake.trapping.contains(position) {
+            error = trapped(server, on: "command")
+        } else {
+            return false
+        }
+        intake.refused.append(
+            (UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: position + 8, as: UInt64.self)), error))
+        position = start + length
+        return true
     }
 
     private static func isAppendOfSession(_ body: UnsafeRawBufferPointer) -> Bool {
@@ -199,13 +213,15 @@ extension Kernel {
 
     private func encode(
         _ bytes: UnsafeRawBufferPointer, _ position: inout Int, from index: inout LogIndex, through last: LogIndex,
-        room: Int, term: Term, time: UInt64, into server: HostedServer, link: Link, knowsSessions: Bool,
-        appended: inout [AppendedItem], fault: inout ItemFault?
+        room: Int, term: Term, time: UInt64, into server: HostedServer, link: Link, _ intake: inout Intake
     ) {
+        let machine = server.machine
+        let (knowsSessions, mayTrap, mark) = (intake.knowsSessions, !intake.trapping.isEmpty, intake.check.mark)
         var taken = 0
         var next = position
         let start = index
         var found: ItemFault?
+        var last = last
         let limit = configuration.commandBytes
         server.open.bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: room) { output in
             guard let source = bytes.baseAddress, let target = output.baseAddress else { return 0 }
@@ -230,28 +246,40 @@ extension Kernel {
                     found = .checksum
                     break
                 }
-                guard CommandPrefix.length(in: body) != nil, let mode = ReplyMode(rawValue: body[0]), mode.isServed,
+                guard let prefix = CommandPrefix.length(in: body), let mode = ReplyMode(rawValue: body[0]),
+                    mode.isServed,
                     body[1] & 1 == 0 || CommandPrefix.session(in: body)?.isInOrder == true
                 else {
                     found = .prefix
                     break
                 }
-                // `skipTooEarly` takes it.
-                if !knowsSessions, Self.isAppendOfSession(body) { break }
+                // `skipIfRefused` takes it.
+                if !knowsSessions && Self.isAppendOfSession(body) || mayTrap && intake.trapping.contains(next) { break }
+                let correlation = UInt64(littleEndian: item.loadUnaligned(fromByteOffset: 8, as: UInt64.self))
+                if !machine.recognizes(UnsafeRawBufferPointer(rebasing: body[prefix...])) {
+                    let offset = intake.items.readerIndex + next + CommandBatch.itemByteCount + prefix
+                    let command = intake.items.getSlice(at: offset, length: length - prefix) ?? ByteBuffer()
+                    if let error = refusal(ofCommand: command, at: intake.check.version, by: server) {
+                        intake.refused.append((correlation, error))
+                        next += CommandBatch.itemByteCount + length
+                        last = last.previous
+                        continue
+                    }
+                }
                 let place = start + taken
-                EntryHeader(
+                var header = EntryHeader(
                     kind: .command, bodyLength: UInt32(truncatingIfNeeded: length), index: place, term: term,
-                    time: time, bodyChecksum: checksum
-                ).store(to: target + used)
+                    time: time, bodyChecksum: checksum)
+                header.mark = mark
+                header.store(to: target + used)
                 UnsafeMutableRawBufferPointer(start: target + used + EntryHeader.byteCount, count: length)
                     .copyMemory(from: body)
-                let correlation = UInt64(littleEndian: item.loadUnaligned(fromByteOffset: 8, as: UInt64.self))
                 if mode == .leader {
                     server.pending.append(place, link: link.id, correlation: correlation, bytes: length)
                     link.openCommands += 1
                     link.openCommandBytes += length
                 } else if mode == .afterAppend {
-                    appended.append(
+                    intake.appended.append(
                         AppendedItem(
                             correlation: correlation, index: place, session: CommandPrefix.session(in: body)?.id))
                 }
@@ -265,7 +293,7 @@ extension Kernel {
         server.open.lastTerm = term
         index = start + taken
         position = next
-        fault = found
+        intake.fault = found
     }
 
     private func describe(_ fault: ItemFault) -> String {

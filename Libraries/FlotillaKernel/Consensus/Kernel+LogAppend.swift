@@ -31,8 +31,13 @@ extension Kernel {
     }
 
     func appendNoop(at index: LogIndex, for server: HostedServer) {
+        appendNoop(naming: versionToRun(server), at: index, for: server)
+    }
+
+    func appendNoop(naming version: MachineVersion, at index: LogIndex, for server: HostedServer) {
+        server.proposedVersion = version
         var body = ByteBuffer()
-        body.writeLittle(versionToRun(server).rawValue)
+        body.writeLittle(version.rawValue)
         append(.noop, body: body, at: index, for: server)
     }
 
@@ -45,12 +50,13 @@ extension Kernel {
         refreshMembers(of: server)
     }
 
-    func append(_ kind: EntryKind, body: ByteBuffer, at index: LogIndex, for server: HostedServer) {
+    func append(_ kind: EntryKind, body: ByteBuffer, at index: LogIndex, for server: HostedServer, mark: UInt16 = 0) {
         openBatch(of: server, at: index, reserving: EntryHeader.byteCount + body.readableBytes)
-        let header = EntryHeader(
+        var header = EntryHeader(
             kind: kind, bodyLength: UInt32(body.readableBytes), index: index, term: server.core.term,
             time: entryTime(for: server),
             bodyChecksum: body.withUnsafeReadableBytes { Checksum.crc32c($0) })
+        header.mark = mark
         server.open.bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: EntryHeader.byteCount) { bytes in
             guard let base = bytes.baseAddress else { return 0 }
             header.store(to: base)

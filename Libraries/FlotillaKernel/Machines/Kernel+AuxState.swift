@@ -19,27 +19,34 @@ extension Kernel {
     }
 
     /// Answers a client's command to the aux state.
-    func answerAux(_ command: ByteBuffer, waits: Bool, of server: HostedServer) -> ClientResponse {
+    func answerAux(_ command: ByteBuffer, waits: Bool, of server: HostedServer, _ ticket: RequestTicket) {
         // Without the machine's state there is no aux state either: it comes with the restored machine.
-        if let refusal = refusalOfAnswers(by: server) { return .error(refusal) }
+        if let refusal = refusalOfAnswers(by: server) { return respond(.error(refusal), to: ticket) }
         server.counters.auxCommands += 1
         guard waits else {
             tellAux(.cast(command), of: server)
-            return .done
+            return respond(.done, to: ticket)
         }
         var effects = Effects()
+        let reply: ByteBuffer?
         do throws(WireError) {
-            let reply = try server.machine.tellAux(.call(command), at: auxContext(of: server), effects: &effects)
-            issueFromAux(effects, of: server)
-            guard let reply else {
-                return .error(
-                    FlotillaError(.unsupported, "the machine of \(server.creation.id) answers no such command"))
-            }
-            let length = reply.readableBytes
-            return length > Limits.commandBytesMax ? .error(replyTooLong(length)) : .auxReply(reply)
+            reply = try server.machine.tellAux(.call(command), at: auxContext(of: server), effects: &effects)
         } catch {
-            return .error(FlotillaError(.malformed, "the machine of \(server.creation.id) can't read this command"))
+            let reason = "the machine of \(server.creation.id) can't read this command"
+            return respond(.error(FlotillaError(.malformed, reason)), to: ticket)
         }
+        issueFromAux(effects, of: server)
+        if let reply { return respond(auxReply: reply, to: ticket) }
+        if let pending = effects.replyFromLog {
+            return start(WaitingEntryRead(reader: .aux(ticket), pending: pending), of: server)
+        }
+        let reason = "the machine of \(server.creation.id) answers no such command"
+        respond(.error(FlotillaError(.unsupported, reason)), to: ticket)
+    }
+
+    func respond(auxReply reply: ByteBuffer, to ticket: RequestTicket) {
+        let length = reply.readableBytes
+        respond(length > Limits.commandBytesMax ? .error(replyTooLong(length)) : .auxReply(reply), to: ticket)
     }
 
     /// Carries out the effects of an aux state. Unlike a machine, it may want commands appended where its server does
@@ -54,6 +61,7 @@ extension Kernel {
     private func auxContext(of server: HostedServer) -> AuxContext {
         AuxContext(
             role: MachineRole(server.core.role), index: server.applied, term: server.appliedTerm,
-            leader: server.name(of: server.core.leader), machineVersion: server.machineVersion)
+            leader: server.name(of: server.core.leader), machineVersion: server.machineVersion,
+            lastIndex: server.core.lastIndex)
     }
 }

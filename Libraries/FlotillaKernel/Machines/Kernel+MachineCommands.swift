@@ -40,10 +40,17 @@ extension Kernel {
             return dropEffect(
                 of: server, "a command of \(body.readableBytes) bytes, the limit is \(configuration.commandBytes)")
         }
+        let check = commandCheck(of: server)
+        if mustRehearse(for: server), !trapping(commands: [command], at: check.version, of: server).isEmpty {
+            return dropEffect(of: server, trapped(server, on: "command").message)
+        }
+        let refusal = refusal(ofCommand: command, at: check.version, by: server)
+        // A machine can't send its command again. If a later version may have it, it is appended without a mark.
+        if let refusal, isVersionKnown(to: server) { return dropEffect(of: server, refusal.message) }
         guard case .success(let index) = server.core.propose(count: 1) else {
             return dropEffect(of: server, "it does not lead any more")
         }
-        append(.command, body: body, at: index, for: server)
+        append(.command, body: body, at: index, for: server, mark: refusal == nil ? check.mark : 0)
         if case .notify(let session, let correlation) = reply {
             server.monitors.notifications.append((index, session, correlation))
         }

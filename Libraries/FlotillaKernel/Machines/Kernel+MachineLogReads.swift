@@ -37,14 +37,18 @@ extension Kernel {
 
     func read(_ reading: Effect.LogReading, of server: HostedServer) {
         let pending = PendingRead(indexes: reading.indexes) { _, _ in false }
-        let read = WaitingEntryRead(reader: .machine(reading.then, asMember: reading.node != nil), pending: pending)
+        start(
+            WaitingEntryRead(reader: .machine(reading.then, asMember: reading.node != nil), pending: pending),
+            of: server)
+    }
+
+    /// Starts a read whose reader accepts that entries are missing.
+    func start(_ read: WaitingEntryRead, of server: HostedServer) {
+        let indexes = read.pending.indexes
         // What is neither in memory nor in a segment is gone, or never was.
-        let isAtHand = reading.indexes.allSatisfy { index in
-            server.table.contains(index) || server.storage.segments.lookUp(index) == nil
-        }
+        let isAtHand = indexes.allSatisfy { server.table.contains($0) || server.storage.segments.lookUp($0) == nil }
         guard isAtHand else { return fetchEntries(for: [read], of: server) }
-        let entries = reading.indexes.map { server.table.entry(at: $0) }
-        finish(read, with: ReadEntries(of: reading.indexes, entries: entries), of: server)
+        finish(read, with: ReadEntries(of: indexes, entries: indexes.map { server.table.entry(at: $0) }), of: server)
     }
 
     /// Entries can't be read at the moment. A client is told to ask again. A machine can't do that, so its read is

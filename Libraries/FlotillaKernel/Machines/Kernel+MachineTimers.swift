@@ -10,16 +10,16 @@ extension Kernel {
                 of: server, "a timer whose name has \(name.utf8.count) bytes, the limit is \(Limits.effectNameBytes)")
         }
         switch setting {
-        case .after(let duration): server.monitors.set(name, at: now + max(duration, .zero))
-        case .at(let time): server.monitors.set(name, at: time, while: logTime(of: server), now)
-        case .never: server.monitors.set(name, at: nil)
+        case .after(let duration): server.monitors.timers.set(name, at: now + max(duration, .zero))
+        case .at(let time): server.monitors.timers.set(name, at: time, while: logTime(of: server), now)
+        case .never: server.monitors.timers.set(name, at: nil)
         }
         arm(server)
     }
 
     func fireTimers(of server: HostedServer) {
-        guard let next = server.monitors.nextTimer, next <= now else { return }
+        guard let next = server.monitors.timers.next, next <= now else { return }
         let time = logTime(of: server)
-        for name in server.monitors.takeDue(now, time) { queueMachineEvent(.timeout(name), of: server) }
+        for name in server.monitors.timers.takeDue(now, time) { queueMachineEvent(.timeout(name), of: server) }
     }
 }

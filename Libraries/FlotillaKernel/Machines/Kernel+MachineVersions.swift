@@ -67,9 +67,7 @@ extension Kernel {
         }
         guard case .success(let index) = server.core.propose(count: 1) else { return }
         server.versionProposedAt = index
-        var body = ByteBuffer()
-        body.writeLittle(version.rawValue)
-        append(.noop, body: body, at: index, for: server)
+        appendNoop(naming: version, at: index, for: server)
         markDirty(server)
     }
 }

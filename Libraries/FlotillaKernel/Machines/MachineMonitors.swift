@@ -9,13 +9,7 @@ import NIOCore
 struct MachineMonitors {
     /// Whether the server leads.
     private(set) var leads = false
-    /// The timers, by name.
-    private var timers: [String: MachineTimer] = [:]
-    /// When the first timer is due.
-    private(set) var nextTimer: Instant?
-    /// The reading of the log's clock by which the timers for log times were scheduled; `nil` before the first. Of
-    /// several readings it is the one that expects the earliest time now.
-    private var reckoned: ClockReading?
+    var timers = MachineTimers()
     /// The sessions that the machine monitors.
     var sessions: Set<SessionID> = []
     /// The nodes that it monitors, and whether it was last told that each is up.
@@ -46,48 +40,6 @@ struct MachineMonitors {
     /// Whether something waits to be appended by the leader.
     var wantsLog: Bool { !unappendedEvents.isEmpty || !unappendedCommands.isEmpty }
 
-    mutating func set(_ timer: String, at instant: Instant?) { set(timer, instant.map { MachineTimer(due: $0) }) }
-
-    /// Sets a timer for a time of the log, whose clock shows `logTime` now.
-    mutating func set(_ timer: String, at time: LeaderTime, while logTime: LeaderTime, _ now: Instant) {
-        let reading = ClockReading(logTime.nanosecondsSince1970, at: now)
-        if reckoned.map({ reading.time < $0.expected(at: now) }) ?? true { reckoned = reading }
-        set(timer, MachineTimer(for: time, while: logTime, now))
-    }
-
-    /// Whether the log's clock has gained so much on the steady one, at once or little by little, that timers for log
-    /// times would be late.
-    func isLate(at logTime: LeaderTime, _ now: Instant) -> Bool {
-        guard nextTimer != nil, let reckoned else { return false }
-        return logTime.nanosecondsSince1970 > reckoned.expected(at: now) + ClockReading.tolerance
-    }
-
-    private mutating func set(_ name: String, _ timer: MachineTimer?) {
-        timers[name] = timer
-        findNext()
-    }
-
-    private mutating func findNext() { nextTimer = timers.values.lazy.map(\.due).min() }
-
-    /// Takes out the timers that fire by now, in the order of log time. Those for a log time that is not reached yet,
-    /// because the log's clock has slowed down, stay.
-    mutating func takeDue(_ now: Instant, _ logTime: LeaderTime) -> [String] {
-        let fired = timers.compactMap { name, timer in timer.fired(by: now, logTime).map { (time: $0, name: name) } }
-            .sorted { ($0.time, $0.name) < ($1.time, $1.name) }
-        for timer in fired { timers[timer.name] = nil }
-        moveTimers(to: logTime, at: now)
-        return fired.map(\.name)
-    }
-
-    /// Reschedules the timers for log times, because the log's clock has gone faster or slower than the steady one.
-    mutating func moveTimers(to logTime: LeaderTime, at now: Instant) {
-        reckoned = ClockReading(logTime.nanosecondsSince1970, at: now)
-        timers = timers.mapValues { timer in
-            timer.time.map { MachineTimer(for: $0, while: logTime, now) } ?? timer
-        }
-        findNext()
-    }
-
     /// Discards what only a leader has, because the server begins to lead or stops leading.
     mutating func reset(leads: Bool) {
         self.leads = leads
@@ -95,9 +47,7 @@ struct MachineMonitors {
         roles.removeAll { $0 == .leader }
         endsSeen = nil
         unappendedCommands.removeAll()
-        timers.removeAll()
-        nextTimer = nil
-        reckoned = nil
+        timers = MachineTimers()
         sessions.removeAll()
         nodes.removeAll()
         unappendedEvents.removeAll()

@@ -31,6 +31,10 @@ extension Kernel {
             var effects = Effects()
             then(entries, &effects)
             issue(effects, of: server, asMember: asMember)
+        case .aux(let ticket):
+            var reply = ByteBuffer()
+            _ = read.pending.finish(entries, &reply)
+            respond(auxReply: reply, to: ticket)
         case .request: preconditionFailure("an entry is shown with its header, which what a machine reads has not")
         }
     }
@@ -85,6 +89,9 @@ extension Kernel {
             reject([query.correlation], server: server.uid, refusal, on: link)
         case .request(let ticket):
             respond(.error(FlotillaError(code, "the entry can't be read: \(reason)")), to: ticket)
+        case .aux(let ticket):
+            let text = "the command was carried out, but its reply needs entries that can't be read: \(reason)"
+            respond(.error(FlotillaError(.replyGone, text)), to: ticket)
         case .machine:
             output.events.append(.effectDropped(server.creation.id, reason: "its log can't be read: \(reason)"))
         }

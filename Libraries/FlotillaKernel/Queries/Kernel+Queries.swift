@@ -160,7 +160,7 @@ extension Kernel {
         if let look = ticket.look { return look(.success((server.machine, queryContext(of: server)))) }
         guard let link = links[ticket.link] else { return }
         if let correlation = ticket.aux {
-            return respond(answerAux(ticket.body, waits: true, of: server), to: link, correlation: correlation)
+            return answerAux(ticket.body, waits: true, of: server, self.ticket(correlation, on: link, timeout: 0))
         }
         if let contradiction = ticket.after.flatMap({ contradiction(of: $0, in: server) }) {
             // With `overwritten` the client would ask again, but the entry that it waits for never comes.
@@ -170,8 +170,11 @@ extension Kernel {
         var unreadable: [UInt64] = []
         var unsent: [UInt64] = []
         var waiting: [WaitingEntryRead] = []
+        let trapping = trappingQueries(in: ticket.body, at: context, of: server)
+        if !trapping.isEmpty { reject(trapping, server: server.uid, trapped(server, on: "query"), on: link) }
         // It was decoded before without an error, so it can't throw now.
         _ = try? QueryBatch.decode(ticket.body) { correlation, query, _ in
+            if trapping.contains(correlation) { return }
             guard link.waitingBytes < Self.unsentBytesMax else { return unsent.append(correlation) }
             switch evaluate(query, correlation, at: context, in: server, for: link) {
             case .answered: break

@@ -22,6 +22,8 @@ struct WaitingEntryRead {
         ///
         /// - Parameter asMember: whether it reads as the member on a certain node, and not as the leader.
         case machine(@Sendable (ReadEntries, inout Effects) -> Void, asMember: Bool)
+        /// A client that waits for the reply of an aux state.
+        case aux(RequestTicket)
         /// A client that wants to see an entry.
         case request(RequestTicket)
     }

@@ -63,6 +63,10 @@ package final class HostedServer {
     package internal(set) var machineVersion: MachineVersion = 0
     /// The index of the last entry by which this leader has raised the version.
     var versionProposedAt: LogIndex = .zero
+    /// The version that this leader has last named in an entry.
+    var proposedVersion: MachineVersion = 0
+    /// Whether the machine is the application's own, which may trap.
+    var mayTrap = false
     /// The kernel's `versionNews` when this leader last found no higher version that all members can run.
     var versionNewsSeen = 0
     /// The machine's timers and monitors, and what it has still to be told.
@@ -173,12 +177,12 @@ package final class HostedServer {
     package var uid: ServerUID { creation.uid }
 
     /// Whether its machine exists. It does not while it is restored from a snapshot, or while that can't be read.
-    var hasMachine: Bool { !storage.isRestoring && !storage.isMachineMissing }
+    package var hasMachine: Bool { !storage.isRestoring && !storage.isMachineMissing }
 
     /// When its consensus or its machine next needs to be told the time.
     var deadline: Instant? {
         if isStopped { return nil }
-        guard let timer = monitors.nextTimer else { return core.deadline }
+        guard let timer = monitors.timers.next else { return core.deadline }
         return core.deadline.map { min($0, timer) } ?? timer
     }
 

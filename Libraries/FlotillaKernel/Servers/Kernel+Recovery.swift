@@ -141,6 +141,7 @@ extension Kernel {
         let server = HostedServer(
             slot: slot, creation: creation, core: core, table: table, machine: machine, storage: storage,
             restart: restart, storagePolicy: storagePolicies.policy(for: creation.clusterName))
+        server.mayTrap = !registry.isProven(creation.machine)
         servers[slot] = server
         sweep.markActive(slot)
         serversByUID[creation.uid] = server

@@ -6,6 +6,7 @@ package struct ServerCounters {
     var commandBytes: UInt64 = 0
     var rejectedCommands: UInt64 = 0
     var busyRejections: UInt64 = 0
+    package var skippedCommands: UInt64 = 0
     var queries: UInt64 = 0
     package var consistentQueries: UInt64 = 0
     var appendsSent: UInt64 = 0
@@ -37,6 +38,7 @@ package struct ServerCounters {
             NamedValue("command_bytes_total", commandBytes),
             NamedValue("rejected_commands_total", rejectedCommands),
             NamedValue("busy_rejections_total", busyRejections),
+            NamedValue("skipped_commands_total", skippedCommands),
             NamedValue("queries_total", queries),
             NamedValue("consistent_queries_total", consistentQueries),
             NamedValue("appends_sent_total", appendsSent),

@@ -82,8 +82,7 @@ extension Kernel {
     /// Halts a server whose files can't be read.
     private func haltUnreadable(_ error: StorageError, for server: HostedServer) {
         guard server.failure == nil else { return }
-        halt(
-            server, MachineFailure(index: server.applied.next, message: "its files can't be read: \(error)"),
-            isLocal: true)
+        let message = error.code == .machine ? error.message : "its files can't be read: \(error)"
+        halt(server, MachineFailure(index: server.applied.next, message: message), isLocal: true)
     }
 }

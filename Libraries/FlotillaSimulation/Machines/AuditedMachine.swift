@@ -125,8 +125,10 @@ final class AuditedMachine: HostedMachine {
         chain ^= chain >> 31
     }
 
-    override func canRead(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
-        machine.canRead(command, at: version)
+    override func recognizes(_ command: UnsafeRawBufferPointer) -> Bool { machine.recognizes(command) }
+
+    override func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
+        try machine.check(command, at: version)
     }
 
     override func answer(

@@ -37,6 +37,14 @@ import Testing
         }
     }
 
+    @Test func `a member's own part replies from its log`() throws {
+        let rig = try ScriptedRig()
+        try rig.run("say hello")
+        let other = try rig.leader % 3 + 1
+        #expect(try rig.allAreTold(["hello"]))
+        #expect(try rig.aux("last", at: other) == "say hello, then nothing")
+    }
+
     @Test func `a member's own part has a command appended, whether its server leads or not`() throws {
         let rig = try ScriptedRig()
         let leader = try rig.leader

@@ -144,6 +144,11 @@ struct Scripted: StateMachine {
     ) -> Text? {
         switch event {
         case .call("silent"): return nil
+        case .call("last"):
+            effects.reply(fromLog: [context.lastIndex, context.lastIndex.next]) { entries in
+                let texts = [0, 1].map { entries[$0].flatMap { try? Text(wholePiece: $0) }?.text ?? "nothing" }
+                return Text(texts.joined(separator: ", then "))
+            }
         case .call(let text):
             return Text("\(context.role) \(text.text) \(aux.joined(separator: ","))")
         case .cast(let text) where text.text.hasPrefix("try "):

@@ -1,0 +1,34 @@
+import CFlotilla
+
+/// Runs code on another thread while the caller waits. If the code traps, only that thread stops.
+final class SpareThread {
+    /// A thread that has trapped keeps its stack. After so many, code is not tried any more, and a trap ends the process.
+    private static let trapsMax = 1_000
+
+    private final class Work {
+        let body: () -> Void
+        init(_ body: @escaping () -> Void) { self.body = body }
+    }
+
+    /// Started at its first use.
+    private var spare: OpaquePointer?
+    private var traps = 0
+
+    deinit { if let spare { flotilla_stop_spare(spare) } }
+
+    /// - Returns: `false` if the code has trapped; `true` also if there is no thread to run it.
+    func survives(_ body: @escaping () -> Void) -> Bool {
+        if spare == nil, traps < Self.trapsMax { spare = flotilla_start_spare() }
+        guard let spare else { return true }
+        let work = Unmanaged.passRetained(Work(body))
+        defer { work.release() }
+        let hasEnded = flotilla_run_on_spare(
+            spare, { context in context.map { Unmanaged<Work>.fromOpaque($0).takeUnretainedValue() }?.body() },
+            work.toOpaque())
+        if !hasEnded {
+            self.spare = nil
+            traps += 1
+        }
+        return hasEnded
+    }
+}
