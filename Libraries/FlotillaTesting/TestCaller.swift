@@ -86,8 +86,13 @@ final class TestCaller: ClientConnectionOwner {
         world.scheduler.skip(to: end)
     }
 
-    private func wait(_ what: String, until holds: () -> Bool) throws(FlotillaError) {
-        guard world.advance(for: Self.patience, until: holds) else { throw failure(what) }
+    func wait(_ what: String, until holds: () -> Bool) throws(FlotillaError) {
+        // In steps, so that the sessions stay alive.
+        for _ in 0..<10 where world.violation == nil {
+            if world.advance(for: Self.patience / 10, until: holds) { return }
+            keepSessions()
+        }
+        throw failure(what)
     }
 
     // MARK: Leaders
@@ -201,13 +206,20 @@ final class TestCaller: ClientConnectionOwner {
         }
     }
 
-    /// Sends another kind of request to the leader.
-    private func ask(_ request: (ServerUID) -> ClientRequest) throws(FlotillaError) -> ClientResponse {
-        let leader = try leader()
+    func takeSnapshot(on member: Int) throws(FlotillaError) {
+        let response = try ask(member: member) { .takeSnapshot($0, timeoutMilliseconds: 10_000) }
+        if case .error(let error) = response { throw error }
+    }
+
+    /// Sends another kind of request to a member, or to the leader.
+    private func ask(
+        member: Int? = nil, _ request: (ServerUID) -> ClientRequest
+    ) throws(FlotillaError) -> ClientResponse {
+        let asked = if let member { member } else { try leader() }
         correlation += 1
         let number = correlation
-        let request = request(try uid(of: leader))
-        connection(to: leader).send { buffer in
+        let request = request(try uid(of: asked))
+        connection(to: asked).send { buffer in
             buffer.writeFrame(request.frameType, correlation: number) { request.encodeBody(into: &$0) }
         }
         try wait("answer") { responses[number] != nil }

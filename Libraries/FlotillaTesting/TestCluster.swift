@@ -28,9 +28,12 @@ public final class TestCluster<Machine: StateMachine> {
         public var leader: Int
     }
 
-    private let world: World
-    private let caller: TestCaller
-    private var serials: [SessionID: UInt64] = [:]
+    /// A cluster shares it with the one that `upgrade` returns.
+    let stage: TestStage
+    private var world: World { stage.world }
+    private var caller: TestCaller { stage.caller }
+
+    init(_ stage: TestStage) { self.stage = stage }
 
     /// Starts a cluster, and returns once it has a leader.
     ///
@@ -59,13 +62,10 @@ public final class TestCluster<Machine: StateMachine> {
         ]
         options.clients = 0
         options.sessions = WorldOptions.Sessions(leaseMilliseconds: 10_000, retryNanoseconds: 1...1)
-        world = World(Plan(seed: seed, options: options), machines: registry, settings: settings)
-        caller = TestCaller(world)
+        stage = TestStage(World(Plan(seed: seed, options: options), machines: registry, settings: settings))
         world.begin()
         guard world.awaitStart() else { throw caller.failure("start") }
     }
-
-    deinit { world.finish() }
 
     // MARK: Commands and queries
 
@@ -95,8 +95,8 @@ public final class TestCluster<Machine: StateMachine> {
 
     /// Commands are processed one at a time, so the lowest open serial is that of the command itself.
     private func place(in session: SessionID) -> CommandPrefix.Session {
-        let serial = (serials[session] ?? 0) + 1
-        serials[session] = serial
+        let serial = (stage.serials[session] ?? 0) + 1
+        stage.serials[session] = serial
         return CommandPrefix.Session(id: session.rawValue, serial: serial, lowestOpenSerial: serial)
     }
 

@@ -1,0 +1,53 @@
+import FlotillaCoding
+import FlotillaMachine
+import FlotillaTesting
+import FlotillaWire
+import Testing
+
+/// Timers that follow from the state.
+@Suite struct DeadlinesTests {
+    /// It has an `entered` of its own.
+    private struct Holds: CodableMachine {
+        enum Command: FlotillaCodable {
+            case hold(String, seconds: Int, setsTimer: Bool)
+            case drop(String)
+        }
+        var deadlines: [String: LeaderTime] = [:]
+        var fired: [String] = []
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) {
+            switch command {
+            case .hold(let name, let seconds, let setsTimer):
+                deadlines[name] = context.time + .seconds(seconds)
+                if setsTimer { effects.setTimer(name, at: context.time + .seconds(seconds)) }
+            case .drop(let name): deadlines[name] = nil
+            }
+        }
+        mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
+            if case .timeout(let name) = event { fired.append(name) }
+        }
+        func entered(_ role: MachineRole, effects: inout Effects) {}
+        func answer(_ query: Nothing, at context: QueryContext) -> [String] { fired }
+    }
+
+    @Test func `a new leader sets them, though the machine has its own entered`() throws {
+        let cluster = try TestCluster(of: Holds.self)
+        try cluster.process(.hold("a", seconds: 30, setsTimer: true))
+        cluster.stop(try cluster.leader)
+        try cluster.advance(by: .seconds(40))
+        #expect(try cluster.query(Nothing()) == ["a"])
+    }
+
+    @Test func `they fire once at their last time, with setTimer or without, and not after they are dropped`() throws {
+        let cluster = try TestCluster(of: Holds.self)
+        try cluster.process(.hold("exact", seconds: 0, setsTimer: true))
+        for name in ["plain", "moved", "dropped"] { try cluster.process(.hold(name, seconds: 5, setsTimer: false)) }
+        try cluster.advance(by: .seconds(2))
+        try cluster.process(.hold("moved", seconds: 10, setsTimer: false))
+        try cluster.process(.drop("dropped"))
+        try cluster.advance(by: .seconds(5))
+        #expect(try cluster.query(Nothing()) == ["exact", "plain"])
+        try cluster.advance(by: .seconds(10))
+        #expect(try cluster.query(Nothing()) == ["exact", "plain", "moved"])
+    }
+}

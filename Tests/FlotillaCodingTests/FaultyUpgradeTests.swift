@@ -1,0 +1,70 @@
+import FlotillaCoding
+import FlotillaMachine
+import FlotillaTesting
+import FlotillaWire
+import Testing
+
+/// Changes of a machine that can't read what the old code has written. A test of the upgrade must show them.
+@Suite struct FaultyUpgradeTests {
+    private struct Till: CodableMachine {
+        enum Command: FlotillaCodable { case pay(String, amount: Int) }
+        var balance = 0
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) {
+            if case .pay(_, let amount) = command { balance += amount }
+        }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int { balance }
+    }
+
+    /// The unlabelled value has another position.
+    private struct ShiftedTill: CodableMachine {
+        enum Command: FlotillaCodable { case pay(branch: String?, String, amount: Int) }
+        static var versions: ClosedRange<MachineVersion> { 0...1 }
+        var balance = 0
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) {
+            if case .pay(_, _, let amount) = command { balance += amount }
+        }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int { balance }
+    }
+
+    /// The new field is not optional.
+    private struct CountingTill: CodableMachine {
+        var balance = 0
+        var cancelled = 0
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ command: Till.Command, at context: ApplyContext, effects: inout Effects) {}
+        func answer(_ query: Nothing, at context: QueryContext) -> Int { balance }
+    }
+
+    private func paid() throws -> TestCluster<Till> {
+        let cluster = try TestCluster(of: Till.self)
+        try cluster.process(.pay("anna", amount: 1_000))
+        return cluster
+    }
+
+    @Test func `a changed command halts the member instead of losing the balance`() throws {
+        let cluster = try paid()
+        let error = try #require(throws: FlotillaError.self) { try cluster.upgrade(to: ShiftedTill.self) }
+        #expect(error.code == .halted)
+        #expect(["ShiftedTill.Command", "_1", "new case"].allSatisfy { error.message.contains($0) }, "\(error)")
+        #expect(try cluster.upgrade(to: Till.self).query(Nothing()) == 1_000)
+    }
+
+    @Test func `the same change works once a snapshot has replaced the old commands`() throws {
+        let cluster = try paid()
+        try cluster.takeSnapshot()
+        let next = try cluster.upgrade(to: ShiftedTill.self)
+        try next.process(.pay(branch: "east", "ben", amount: 1))
+        #expect(try next.query(Nothing()) == 1_001)
+    }
+
+    @Test func `a new field of the state halts the member, and the error says to make it optional`() throws {
+        let cluster = try paid()
+        try cluster.takeSnapshot()
+        let error = try #require(throws: FlotillaError.self) { try cluster.upgrade(to: CountingTill.self) }
+        #expect(error.code == .halted)
+        #expect(["'cancelled'", "optional"].allSatisfy { error.message.contains($0) }, "\(error)")
+        #expect(error.message.ranges(of: "snapshots/").count <= 1 && !error.message.contains("files can't be read"))
+    }
+}
