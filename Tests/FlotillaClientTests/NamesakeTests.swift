@@ -1,5 +1,6 @@
 import FlotillaTestNode
 import FlotillaWire
+import NIOCore
 import Testing
 
 @testable import FlotillaClient
@@ -96,6 +97,24 @@ import Testing
         try await withPair(areSingle: false) { pair in
             let client = try await pair.client(of: [1]) { $0.home = pair.nodes[1].name }
             #expect(try await client.cluster(pair.clusters[1].name, of: Adder.self).process(1).reply == 1)
+            await client.shutdown()
+        }
+    }
+
+    @Test func `a client keeps its cluster though only the other one's node is connected yet`() async throws {
+        try await withPair(areSingle: false) { pair in
+            pair.areConnected.change { $0 = false }
+            let client = try await pair.client(of: [1])
+            let (name, node) = (pair.clusters[0].name, pair.nodes[0])
+            // The client knows the first node, and connects to it only when it asks all nodes.
+            try await client.onLoop { core, complete in
+                guard case .located(let located) = pair.clusters[0].located(at: node, leader: node) else { return }
+                core.cluster(name).located = located
+                core.knownNodes[node.name] = node.address
+                core.nodesLastListed[node.name] = .now()
+                complete(.success(()))
+            }
+            #expect(try await client.cluster(name, of: Adder.self).location().cluster == pair.clusters[0].id)
             await client.shutdown()
         }
     }

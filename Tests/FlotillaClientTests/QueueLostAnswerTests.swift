@@ -41,13 +41,17 @@ import Testing
     }
 
     /// A frame with deliveries, as a queue sends it to the client's session.
-    private func deliveries(_ counts: UInt32..., next: UInt64? = nil, in bench: Bench) -> ByteBuffer {
+    private func deliveries(
+        _ counts: UInt32..., next: UInt64? = nil, since: LogIndex = .zero, in bench: Bench
+    ) -> ByteBuffer {
         var list: [(id: UInt64, count: UInt32)] = counts.map { (1, $0) }
         if let next { list.append((next, 1)) }
         let events = list.map { id, count -> SessionEvents.Event in
             var bytes = ByteBuffer()
-            Queue.Deliveries(list: [Queue.Delivery(id: id, count: count, body: ByteBuffer(string: "job"))])
-                .encode(into: &bytes)
+            var message = Queue.Deliveries(list: [Queue.Delivery(id: id, count: count, body: ByteBuffer(string: "job"))]
+            )
+            message.since = since
+            message.encode(into: &bytes)
             return .message(bytes, [])
         }
         let frame = SessionEvents(server: bench.cluster.uid(bench.nodes[0]), session: SessionID(1), events: events)
@@ -71,6 +75,21 @@ import Testing
             let found = try await status(of: jobs)
             #expect(found.consumers == 1, "the worker waits for messages that the queue will never send")
             withExtendedLifetime((first, second)) {}
+        }
+    }
+
+    @Test func `a delivery from before a worker has left is not given to the next one`() async throws {
+        try await Bench.with { cluster in
+            [cluster.leads(Queue())]
+        } _: { bench in
+            let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
+            let before = try await jobs.process(.resume).index
+            try await jobs.consume(prefetch: 10).stop()
+            let after = try await jobs.process(.resume).index
+            let worker = try await jobs.consume(prefetch: 10)
+            await bench.nodes[0].broadcast(deliveries(1, since: before, in: bench))
+            await bench.nodes[0].broadcast(deliveries(next: 9, since: after, in: bench))
+            #expect(try await next(worker)?.id == 9)
         }
     }
 

@@ -28,6 +28,9 @@ public struct ClientConfiguration: Sendable {
     /// Otherwise a command that was sent and not answered fails with `outcomeUnknown` as soon as the connection is
     /// lost. But the first command to a cluster does not have to wait for a session.
     public var exactlyOnce = true
+    /// How long a cluster keeps a session, with its locks and its messages of queues, after it has last heard of the client;
+    /// 1 second to 1 hour. `nil`, the default, stands for the nodes' `session-lease-seconds`.
+    public var sessionLease: Duration?
     /// The client's own node, such as the one in the same process; `nil` by default. A state machine can have the
     /// member on that node send messages to the client (`isLocal` of `Effects.send`), and `Replier.local` waits for
     /// that member.
@@ -61,6 +64,7 @@ public struct ClientConfiguration: Sendable {
         guard timeout > .zero, connectTimeout > .zero, suspicionTimeout > .zero else {
             throw FlotillaError(.invalidArgument, "a timeout of the client is not positive")
         }
+        if let sessionLease { try Self.check(lease: sessionLease) }
         guard minimumBackOff > .zero, minimumBackOff <= maximumBackOff else {
             throw FlotillaError(.invalidArgument, "the client's back-off is not a range above zero")
         }
@@ -72,11 +76,18 @@ public struct ClientConfiguration: Sendable {
                 .invalidArgument, "a bound on open commands is not within 1 and \(Limits.followerWindowEntries)")
         }
     }
+
+    static func check(lease: Duration) throws(FlotillaError) {
+        let leases = Limits.chosenLeases
+        guard (Duration.milliseconds(leases.lowerBound) ... .milliseconds(leases.upperBound)).contains(lease) else {
+            throw FlotillaError(.invalidArgument, "a lease of \(lease): 1 second to 1 hour are possible")
+        }
+    }
 }
 
 extension Duration {
     /// The same duration for the event loop; at most a century, and 0 for a negative one.
-    var timeAmount: TimeAmount {
+    package var timeAmount: TimeAmount {
         let century: Int64 = 3_155_760_000
         let (seconds, attoseconds) = components
         guard seconds < century else { return .seconds(century) }

@@ -10,6 +10,8 @@ public struct ClientCounters: Sendable, Equatable {
     public var retries: UInt64 = 0
     /// Commands whose outcome is unknown.
     public var unknowns: UInt64 = 0
+    /// Commands that were submitted without a correlation, and have failed or have an unknown outcome.
+    public var unnotifiedFailures: UInt64 = 0
     /// Commands and queries that a node rejected because it had no room. The client sends them again after a pause.
     public var busyRejections: UInt64 = 0
     /// Answers that match no open command or query: late or duplicate ones.

@@ -25,6 +25,7 @@ extension ClusterClient {
     ///
     /// - Throws: as `process(_:timeout:)`. Also `replyGone` if the cluster has applied the command, but the member did
     ///   not in time or can't be reached, or the task is cancelled by then. Don't send the command again then.
+    @discardableResult
     public func process(
         _ command: Machine.Command, replyFrom replier: Replier, timeout: Duration? = nil
     ) async throws -> CommandResult<Machine.Reply> {
@@ -101,6 +102,7 @@ extension ClusterClient {
                 return
             } catch let error as FlotillaError {
                 guard error.code == .timeout, deadline > .now() + .milliseconds(1) else { throw error }
+                try Task.checkCancellation()
             }
         }
     }

@@ -17,7 +17,10 @@ extension ClusterClient {
         repeat {
             let first = try await candidates(among: client.connectedNodes(deadline))
             answers = await askAll(first, waiting: waiting, deadline)
-            if let best = try await best(of: answers), best.leader != nil { return best }
+            // The nodes of the cluster that the client knows may not be connected yet.
+            if let best = try await best(of: answers), best.leader != nil, try await mayBeKnown(best.cluster) {
+                return best
+            }
             let others = try await (isOwnStore ? [] : client.reachableNodes(deadline)).filter { node in
                 !first.contains { $0.node.id == node.node.id }
             }
@@ -33,6 +36,13 @@ extension ClusterClient {
         } while deadline > .now()
         throw FlotillaError(
             .noLeader, "no leader of \(name) was known before the deadline: \(try await reasons(of: answers))")
+    }
+
+    /// Whether the client knows no other cluster than this one by the name.
+    private func mayBeKnown(_ cluster: ClusterID) async throws(FlotillaError) -> Bool {
+        try await client.onLoop { [name] core, complete in
+            complete(.success(core.cluster(name).located.map { $0.cluster == cluster } ?? true))
+        }
     }
 
     private var isOwnStore: Bool { name == client.configuration.ownStore }

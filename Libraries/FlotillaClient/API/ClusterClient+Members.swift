@@ -20,6 +20,20 @@ extension ClusterClient {
         return located.leader.flatMap { located.configuration.member($0)?.id }
     }
 
+    /// Returns the leader as the member on a node knows it. That may be out of date.
+    ///
+    /// - Returns: `nil` if that member knows none.
+    /// - Throws: `FlotillaError` with `unknownMember` if the cluster has no member there, or why it can't be reached.
+    public func leader(on node: NodeName, timeout: Duration? = nil) async throws -> ServerID? {
+        let deadline = client.deadline(timeout)
+        let member = try await member(on: node, timeout: timeout)
+        let request = ClientRequest.locate(cluster: name, waits: false, timeoutMilliseconds: 0)
+        let response = try await client.send(request, to: member.address, of: node, deadline)
+        guard case .located(let located) = response else { throw response.unexpected }
+        guard located.local == member.uid else { throw FlotillaError(noMemberOf: name, on: node) }
+        return located.leader.flatMap { located.configuration.member($0)?.id }
+    }
+
     /// Transfers leadership to the member on another node, and returns once that member leads.
     ///
     /// - Throws: `FlotillaError` with `unknownMember`, `nonVoter` or `alreadyLeader`; with `notUpToDate` if the member
@@ -140,7 +154,7 @@ extension ClusterClient {
 
     private func change(_ change: MemberChange, waiting: Bool, timeout: Duration?) async throws -> MemberChanged {
         let deadline = client.deadline(timeout)
-        _ = try await locateForChange(deadline)
+        do { _ = try await locateForChange(deadline) } catch { throw error.orCancellation }
         var pauses = BackOff(minimum: client.configuration.minimumBackOff.timeAmount, maximum: .milliseconds(500))
         while true {
             let response = try await askLeader(deadline, once: true) { leader in

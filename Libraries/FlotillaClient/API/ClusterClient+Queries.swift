@@ -41,4 +41,16 @@ extension ClusterClient {
             term: raw.term,
             server: raw.server, name: raw.leader)
     }
+
+    /// Sends a query to the member on a node, and returns the answer with the state that it comes from.
+    ///
+    /// - Throws: `FlotillaError` with `unknownMember` if the cluster has no member there, or with `unreachable`;
+    ///   otherwise as `ask(_:consistency:after:timeout:)`.
+    public func ask(
+        _ query: Machine.Query, on node: NodeName, after entry: AppliedEntry? = nil, timeout: Duration? = nil
+    ) async throws -> QueryResult<Machine.Answer> {
+        var member = self
+        member.route = client.submissions.route(RouteKey(cluster: name, lane: 0, machine: machine, node: node))
+        return try await member.ask(query, consistency: .local, after: entry, timeout: timeout)
+    }
 }

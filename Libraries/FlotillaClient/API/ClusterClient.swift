@@ -25,7 +25,7 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
     /// The client whose connections it uses.
     public let client: FlotillaClient
     public let name: ClusterName
-    let route: Int
+    var route: Int
     /// The name of the state machine that the cluster must have; `nil` if the caller answers for that.
     @usableFromInline let machine: String?
     /// Called when a command or a query begins and ends.
@@ -62,6 +62,7 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
     ///     is the server that was asked. `halted`, if the state machine has failed.
     ///
     ///   `CancellationError` if the task is cancelled before the command was sent; after that, `outcomeUnknown`.
+    @discardableResult
     public func process(
         _ command: Machine.Command, timeout: Duration? = nil
     ) async throws -> CommandResult<Machine.Reply> {
@@ -84,6 +85,15 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
         _ query: Machine.Query, consistency: QueryConsistency = .consistent, timeout: Duration? = nil
     ) async throws -> Machine.Answer {
         try await ask(query, consistency: consistency, timeout: timeout).answer
+    }
+
+    /// Sends a query to the member on a node, and returns the answer. It is as fresh as that member's state.
+    ///
+    /// - Throws: as `ask(_:on:after:timeout:)`.
+    public func query(
+        _ query: Machine.Query, on node: NodeName, timeout: Duration? = nil
+    ) async throws -> Machine.Answer {
+        try await ask(query, on: node, timeout: timeout).answer
     }
 
     func submit(_ item: ByteBuffer, _ kind: OperationKind, _ timeout: Duration?) async throws -> RawResult {

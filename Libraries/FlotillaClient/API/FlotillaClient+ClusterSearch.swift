@@ -43,7 +43,8 @@ extension FlotillaClient {
     ///   - size: how many it chooses, if it has that many.
     /// - Returns: the name of the cluster's state machine.
     package func findOrStartCluster(
-        _ name: ClusterName, machine: String, on nodes: [NodeName], size: Int, timeout: Duration?
+        _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), on nodes: [NodeName], size: Int,
+        timeout: Duration?
     ) async throws -> String {
         let deadline = deadline(timeout)
         try await waitForOwnStore(deadline)
@@ -55,7 +56,7 @@ extension FlotillaClient {
             }
             do {
                 _ = try await startCluster(
-                    name, machine: machine, settings: ByteBuffer(), on: nodes.isEmpty ? search.proposal : nodes,
+                    name, machine: machine, settings: settings, on: nodes.isEmpty ? search.proposal : nodes,
                     up: search.nodesUp, nodes.isEmpty ? .chosen : .named, deadline)
                 return machine
             } catch let error as FlotillaError {

@@ -8,6 +8,8 @@ extension FlotillaClient {
     /// node, and would take itself for the whole fleet.
     ///
     /// - Throws: `FlotillaError` with `busy` if the node has no store before the deadline.
+    package func waitForOwnStore(timeout: Duration?) async throws { try await waitForOwnStore(deadline(timeout)) }
+
     func waitForOwnStore(_ deadline: NIODeadline) async throws {
         guard let store = configuration.ownStore else { return }
         let (door, isThere): (NodeAddress, Bool) = try await onLoop { core, complete in

@@ -23,6 +23,8 @@ import Synchronization
 ///   cut off, the client opens another.
 /// - **Retries**: until the deadline of a call, the client looks for the leader and sends again what failed.
 ///   `FlotillaError.Code` says whether a command that failed was applied; `outcomeUnknown` means that it may have been.
+/// - **Cancellation**: a call whose task is cancelled ends within a moment. It throws `CancellationError`, or the
+///   `FlotillaError` of a timeout if it has asked a node already or can throw nothing else.
 /// - **Shutdown**: call `shutdown()` before you release a client. Its connections stay open until then.
 public final class FlotillaClient: Sendable {
     /// The settings that the client was connected with.
@@ -33,6 +35,8 @@ public final class FlotillaClient: Sendable {
     let core: NIOLoopBoundBox<ClientCore>
     /// The subscription that the client's consumers share, for each queue.
     let queueSubscriptions = Mutex<[ClusterName: QueueSubscription]>([:])
+    /// The work that must end before the client's sessions do.
+    let holds = SessionHolds()
     /// Objects of the modules above this one that live as long as the client, by name.
     private let companions = Mutex<[String: any Sendable]>([:])
 
@@ -84,17 +88,6 @@ public final class FlotillaClient: Sendable {
             throw error
         }
         return client
-    }
-
-    /// Ends the sessions and closes all connections. Open commands that were sent fail with `outcomeUnknown`. Other
-    /// open commands and queries fail with `shuttingDown`, and so do later ones.
-    public func shutdown() async {
-        await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
-            eventLoop.execute { [core] in
-                core.value.shutDown()
-                continuation.resume()
-            }
-        }
     }
 
     /// Returns a client for one cluster. Does not check that the cluster exists.
@@ -150,13 +143,28 @@ public final class FlotillaClient: Sendable {
         try await onLoop { core, complete in complete(.success(core.hasTriedAllEndpoints)) }
     }
 
+    /// How long a cancelled task still waits for the event loop. So the requests by which it cleans up are answered, and
+    /// it learns the outcome of one that is about to be.
+    private static let patienceAfterCancellation = TimeAmount.milliseconds(200)
+
     /// Runs `body` on the event loop, and suspends until it calls back, which it must do exactly once.
+    ///
+    /// - Throws: what `body` reports. If the task is cancelled, `timeout`, as if the deadline had come: a request may be
+    ///   carried out or not.
     func onLoop<Value: Sendable>(
         _ body: @escaping @Sendable (ClientCore, @escaping (Result<Value, FlotillaError>) -> Void) -> Void
     ) async throws(FlotillaError) -> Value {
-        let result = await withCheckedContinuation {
-            (continuation: CheckedContinuation<Result<Value, FlotillaError>, Never>) in
-            eventLoop.execute { [core] in body(core.value) { continuation.resume(returning: $0) } }
+        // The first result counts.
+        let promise = eventLoop.makePromise(of: Result<Value, FlotillaError>.self)
+        eventLoop.execute { [core] in body(core.value) { promise.succeed($0) } }
+        let result: Result<Value, FlotillaError> = await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                promise.futureResult.whenSuccess { continuation.resume(returning: $0) }
+            }
+        } onCancel: {
+            eventLoop.scheduleTask(in: Self.patienceAfterCancellation) {
+                promise.succeed(.failure(FlotillaError(.timeout, "the task was cancelled")))
+            }
         }
         return try result.get()
     }

@@ -82,7 +82,7 @@ extension NotificationBatch.QueryNotification {
 /// Sends many commands and queries without waiting for each: the fastest way. The results come back in batches.
 ///
 /// Submitting never suspends. It can be done from any thread, and also from the handler, which causes no thread switch.
-/// Each accepted command or query is notified exactly once.
+/// Each accepted command or query with a correlation is notified exactly once.
 ///
 /// Commands are sent in the order of their submission. A command that has to be sent again, because it was rejected or
 /// not answered, may be applied after later ones.
@@ -141,6 +141,14 @@ public final class Pipeline<Machine: StateMachine>: Sendable {
         }
     }
 
+    /// Submits a command that is not notified, not even if it fails. `ClientCounters.unnotifiedFailures` counts those that
+    /// do. Otherwise as `submit(_:correlation:priority:)`.
+    public func submit(_ command: Machine.Command, priority: CommandPriority = .normal) throws(FlotillaError) {
+        try submit(OperationKind(priority), to: .nobody, 0) { buffer in
+            CommandItem.append(hasSession: hasSession, into: &buffer) { command.encode(into: &$0) }
+        }
+    }
+
     /// Submits commands in order, as many as the configuration of the client allows.
     ///
     /// - Returns: how many were accepted. Submit the rest again once notifications have come.
@@ -192,8 +200,14 @@ public final class Pipeline<Machine: StateMachine>: Sendable {
     func submit(
         _ kind: OperationKind, _ correlation: UInt64, _ write: (inout ByteBuffer) -> Void
     ) throws(FlotillaError) {
+        try submit(kind, to: .pipeline(number), correlation, write)
+    }
+
+    private func submit(
+        _ kind: OperationKind, to sink: Sink, _ correlation: UInt64, _ write: (inout ByteBuffer) -> Void
+    ) throws(FlotillaError) {
         let admission = client.submissions.submit(
-            route: route, kind: kind, sink: .pipeline(number), correlation: correlation, deadline: .now() + timeout,
+            route: route, kind: kind, sink: sink, correlation: correlation, deadline: .now() + timeout,
             write)
         guard case .accepted(let wake) = admission else { throw admission.refusal }
         if wake { client.wake() }

@@ -128,13 +128,15 @@ extension ClusterClient where Machine == Queue {
         if let registration = known.flatMap({ QueueConsumer.Registration(in: $0, prefetch: prefetch) }) {
             return try await begin(registration)
         }
-        let (_, messages) = try await messages(timeout: timeout)
+        let messages: SessionMessages<Queue>
+        do { (_, messages) = try await self.messages(timeout: timeout) } catch { throw error.orCancellation }
+        let leftAt = await withSession { $0.leftQueueAt } ?? .zero
         let (registration, isFirst) = client.queueSubscriptions.withLock { all -> (QueueConsumer.Registration?, Bool) in
             // Another task may have subscribed at the same time.
             if let registration = all[name].flatMap({ QueueConsumer.Registration(in: $0, prefetch: prefetch) }) {
                 return (registration, false)
             }
-            let subscription = QueueSubscription(self)
+            let subscription = QueueSubscription(self, leftAt: leftAt)
             all[name] = subscription
             return (QueueConsumer.Registration(in: subscription, prefetch: prefetch), true)
         }

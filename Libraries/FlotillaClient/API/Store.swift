@@ -48,16 +48,22 @@ public struct Store: Sendable {
         var configuration = configuration
         configuration.ownStore = name
         let client = try await FlotillaClient.connect(to: [address], configuration: configuration)
-        do throws(FlotillaError) {
-            let connected = try await client.connectedNodes(client.deadline(nil))
-            guard let node = connected.first?.node else {
-                throw FlotillaError(.unreachable, "the node at \(address) is gone again")
-            }
-            return Store(client: client, node: node, id: name)
-        } catch {
+        do throws(FlotillaError) { return try await store(name, of: client) } catch {
             await client.shutdown()
             throw error
         }
+    }
+
+    /// The store of the node at a client's only endpoint.
+    package static func store(_ name: ClusterName, of client: FlotillaClient) async throws(FlotillaError) -> Store {
+        let deadline = client.deadline(nil)
+        let node: Hello.Node? = try await client.onLoop { core, complete in
+            core.waitUntilReachable(deadline: deadline) { result in
+                complete(result.map { core.link(core.endpoints[0], lane: 0).connection?.node })
+            }
+        }
+        guard let node else { throw FlotillaError(.unreachable, "the node of store \(name) is not connected") }
+        return Store(client: client, node: node, id: name)
     }
 
     /// Shuts the client down. The store keeps running.

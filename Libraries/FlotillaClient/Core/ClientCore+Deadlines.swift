@@ -84,6 +84,9 @@ extension ClientCore {
             let reasons = silentNodes.map(\.description).joined(separator: "; ")
             return FlotillaError(.unreachable, "no node could be reached before the deadline: \(reasons)")
         }
+        if let node = cluster.node, cluster.located != nil {
+            return FlotillaError(.unreachable, "\(cluster.name)@\(node) could not be reached before the deadline")
+        }
         guard let leader = cluster.leader else {
             if cluster.located == nil, !cluster.addressesWithoutMember.isEmpty, !cluster.hasMemberWithoutLeader {
                 // If all endpoints that can be reached say that they host no member, that is the answer. Nodes that did not

@@ -122,6 +122,11 @@ extension ClientCore {
             let machineBefore = cluster.located?.machine
             let namesLeader = cluster.adopt(located, from: address)
             if cluster.located?.machine != machineBefore { rejectForOtherMachine(of: cluster) }
+            if let node = cluster.node, namesLeader, located.leader == located.local,
+                !located.configuration.members.contains(where: { $0.id.node == node })
+            {
+                return fail(cluster, FlotillaError(noMemberOf: cluster.name, on: node))
+            }
             if namesLeader {
                 if cluster.term > termBefore, let leader = cluster.leader { connectAtOnce(to: leader.address) }
                 logger.debug(

@@ -1,3 +1,4 @@
+import DequeModule
 import FlotillaWire
 import NIOCore
 
@@ -69,6 +70,25 @@ extension ClientCore {
         counters.framesSent += 1
         connection.write(frame.buffer)
         return true
+    }
+
+    /// Frees the operations of a cluster that have ended before they were sent. The client stops looking for the cluster if
+    /// nothing else waits for it.
+    func dropAbandoned(of cluster: ClusterRoute) {
+        cluster.hasAbandoned = false
+        func compacted(_ frames: Deque<OutFrame>) -> Deque<OutFrame> {
+            let kept = frames.map { frame in
+                // A frame is copied only if that frees half of it.
+                2 * frame.abandonedCount < frame.slots.count ? frame : withoutAbandoned(frame)
+            }
+            return Deque(kept.filter { !$0.slots.isEmpty })
+        }
+        for lane in cluster.lanes.indices {
+            for (kind, queue) in cluster.lanes[lane].enumerated() where !queue.isEmpty {
+                cluster.lanes[lane][kind] = FrameQueue(
+                    retried: compacted(queue.retried), waiting: compacted(queue.waiting))
+            }
+        }
     }
 
     /// A copy of the frame without the operations that have ended. These must not be sent.

@@ -39,8 +39,15 @@ extension ClientCore {
         }
         cluster.session.isOpening = true
         ensureSweep()
-        let request = ClientRequest.openSession(
-            target.uid, home: configuration.home, timeoutMilliseconds: UInt32(Self.openingTime.nanoseconds / 1_000_000))
+        let (home, timeout) = (configuration.home, UInt32(Self.openingTime.nanoseconds / 1_000_000))
+        let request: ClientRequest =
+            if let lease = cluster.chosenLease ?? configuration.sessionLease {
+                .openSessionWithLease(
+                    target.uid, home: home, timeoutMilliseconds: timeout,
+                    leaseMilliseconds: UInt32(clamping: lease.timeAmount.nanoseconds / 1_000_000))
+            } else {
+                .openSession(target.uid, home: home, timeoutMilliseconds: timeout)
+            }
         let asked = NIODeadline.now()
         let deadline = asked + Self.openingTime + .milliseconds(500)
         connection.send(
@@ -94,6 +101,13 @@ extension ClientCore {
         cluster.session.current = ClientSession(id: opened.id, number: number)
         cluster.session.attachedTo = server.uid
         cluster.session.lease = .milliseconds(Int64(opened.leaseMilliseconds))
+        if let wanted = cluster.chosenLease ?? configuration.sessionLease,
+            abs((wanted.timeAmount - cluster.session.lease).nanoseconds) >= 1_000_000
+        {
+            logger.warning(
+                "\(cluster.name) gives a lease of \(opened.leaseMilliseconds) ms instead of \(wanted), until its upgrade to release 0.3 is finished"
+            )
+        }
         cluster.session.life.session = number
         cluster.session.isKept(since: asked)
         attachAtHome(cluster)
@@ -144,14 +158,21 @@ extension ClientCore {
         return true
     }
 
-    /// Tells the leaders that the sessions are not needed any more. Does not wait for the answers.
-    func endSessions() {
-        for cluster in clusters {
-            guard let session = cluster.session.current, let leader = cluster.leader,
-                let connection = link(leader.address, lane: 0).connection
-            else { continue }
-            connection.send(
-                PendingRequest(request: .endSessions(leader.uid, [session.id]), deadline: .distantFuture) { _ in })
+    /// Tells the leaders that the sessions are not needed any more.
+    ///
+    /// - Parameter complete: called once each leader has answered, or the deadline has passed.
+    func endSessions(by deadline: NIODeadline, complete: @escaping () -> Void) {
+        let sessions = clusters.filter { !$0.session.mustOutliveClient }.compactMap { cluster in
+            cluster.leader.flatMap { leader in cluster.session.current.map { (leader: leader, id: $0.id) } }
+        }
+        guard !sessions.isEmpty else { return complete() }
+        var unanswered = sessions.count
+        for session in sessions {
+            let request = ClientRequest.endSessions(session.leader.uid, [session.id])
+            send(request, to: session.leader.address, deadline: deadline) { _ in
+                unanswered -= 1
+                if unanswered == 0 { complete() }
+            }
         }
     }
 }

@@ -9,7 +9,7 @@ extension ClientCore {
         guard !isShutDown else { return }
         submissions.shutDown()
         drain()
-        endSessions()
+        endSessions(by: .distantFuture) {}
         isShutDown = true
         follower?.cancel()
         failEverything()

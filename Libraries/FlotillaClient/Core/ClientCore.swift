@@ -55,6 +55,10 @@ final class ClientCore {
     /// In the order of their first use.
     private(set) var clusters: [ClusterRoute] = []
     private var clustersByName: [ClusterName: ClusterRoute] = [:]
+    /// Further routes, for queries at one member.
+    private var routesToMembers: [ServerID: ClusterRoute] = [:]
+    /// The clusters for which an operation has ended in this turn before it was sent.
+    private var clustersWithAbandoned: [ClusterRoute] = []
     /// The clusters for which something waits. `drain` only flushes these, since there may be thousands of idle ones.
     private var clustersToFlush: [ClusterRoute] = []
     /// The connections that were written to, but not flushed yet.
@@ -107,14 +111,27 @@ final class ClientCore {
     /// The route to a cluster, made at its first use.
     func cluster(_ name: ClusterName) -> ClusterRoute {
         if let cluster = clustersByName[name] { return cluster }
+        let cluster = makeRoute(to: name, on: nil)
+        clustersByName[name] = cluster
+        return cluster
+    }
+
+    /// The route to the member on a node, made at its first use.
+    private func member(of name: ClusterName, on node: NodeName) -> ClusterRoute {
+        let id = ServerID(cluster: name, node: node)
+        let route = routesToMembers[id] ?? makeRoute(to: name, on: node)
+        routesToMembers[id] = route
+        return route
+    }
+
+    private func makeRoute(to name: ClusterName, on node: NodeName?) -> ClusterRoute {
         let refusals = BackOff(minimum: .milliseconds(4), maximum: .milliseconds(200))
         let locates = BackOff(
             minimum: configuration.minimumBackOff.timeAmount,
             maximum: min(configuration.maximumBackOff.timeAmount, .milliseconds(200)))
         let cluster = ClusterRoute(
-            name: name, lanes: configuration.connectionsPerNode, backOff: locates, refusalBackOff: refusals)
+            name: name, node: node, lanes: configuration.connectionsPerNode, backOff: locates, refusalBackOff: refusals)
         clusters.append(cluster)
-        clustersByName[name] = cluster
         return cluster
     }
 
@@ -172,7 +189,8 @@ final class ClientCore {
     func route(_ number: Int) -> (ClusterRoute, Int) {
         if let known = routes[number] { return known }
         let key = submissions.key(ofRoute: number)
-        let made = (route: cluster(key.cluster), lane: key.lane % configuration.connectionsPerNode)
+        let route = key.node.map { member(of: key.cluster, on: $0) } ?? cluster(key.cluster)
+        let made = (route: route, lane: key.lane % configuration.connectionsPerNode)
         routes[number] = made
         expectedMachines[number] = key.machine
         return made
@@ -193,13 +211,20 @@ final class ClientCore {
         let slot = table.remove(number)
         freedCount += 1
         freedBytes += slot.length
-        if case .queued = slot.state { slot.frame?.abandonedCount += 1 }
+        if case .queued = slot.state {
+            slot.frame?.abandonedCount += 1
+            let (cluster, _) = route(slot.route)
+            if !cluster.hasAbandoned { clustersWithAbandoned.append(cluster) }
+            cluster.hasAbandoned = true
+        }
         if slot.serial > 0 { route(slot.route).0.session.close(slot.serial, of: slot.session) }
         if let caller = slot.caller {
             caller.resume(.failure(error))
         } else if let record = pipelines[slot.pipeline] {
             let error = (error as? FlotillaError) ?? FlotillaError(.internalError, "\(error)")
             collect(slot.correlation, isAnswer: slot.kind.isQuery, error, for: record)
+        } else {
+            counters.unnotifiedFailures += 1
         }
     }
 
@@ -255,6 +280,7 @@ final class ClientCore {
     func endTurn() {
         guard freedCount > 0 || hasWaiterGivenUp || !dirtyPipelines.isEmpty else { return }
         hasWaiterGivenUp = false
+        while let cluster = clustersWithAbandoned.popLast() { dropAbandoned(of: cluster) }
         submissions.release(count: freedCount, bytes: freedBytes)
         freedCount = 0
         freedBytes = 0

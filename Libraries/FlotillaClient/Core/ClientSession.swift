@@ -78,6 +78,10 @@ struct SessionState {
     var attachedTo: ServerUID?
     /// Whether a keep-alive was sent and not answered yet.
     var isSendingKeepAlive = false
+    /// Whether a shutdown of the client must not end the session, since work under it may still run.
+    var mustOutliveClient = false
+    /// The index at which the session has last left the cluster's queue.
+    var leftQueueAt = LogIndex.zero
     /// Whether the member on the client's own node must still be told about the session.
     var mustAttachAtHome = false
 

@@ -15,9 +15,8 @@ extension ClusterClient {
     ) async throws -> ClientResponse {
         var patience = client.configuration.suspicionTimeout.timeAmount
         while true {
-            let located: Located = try await client.onLoop { [name] core, complete in
-                core.waitForLeader(of: name, deadline: deadline, complete: complete)
-            }
+            let located: Located
+            do { located = try await waitForLeader(deadline) } catch { throw error.orCancellation }
             guard let leader = located.leader, let member = located.configuration.member(leader) else {
                 throw FlotillaError(.noLeader, "the leader of \(name) is no member of it")
             }
@@ -31,6 +30,7 @@ extension ClusterClient {
                 if once, isLate || error.code == .outcomeUnknown {
                     throw FlotillaError(.outcomeUnknown, "the request may be carried out or not: \(error.message)")
                 }
+                if isLate { try Task.checkCancellation() }
                 guard error.isWorthRetrying || isQuick && isLate, deadline > .now() else { throw error }
                 if isLate {
                     // It may only be slow.
@@ -43,13 +43,17 @@ extension ClusterClient {
         }
     }
 
+    private func waitForLeader(_ deadline: NIODeadline) async throws(FlotillaError) -> Located {
+        try await client.onLoop { [name] core, complete in
+            core.waitForLeader(of: name, deadline: deadline, complete: complete)
+        }
+    }
+
     /// Finds the cluster and its leader, for a change that must not hit another cluster of the same name.
     ///
     /// - Throws: `ambiguousName` if there are several, and the client has only guessed by its endpoint.
     func locateForChange(_ deadline: NIODeadline) async throws(FlotillaError) -> Located {
-        let located: Located = try await client.onLoop { [name] core, complete in
-            core.waitForLeader(of: name, deadline: deadline, complete: complete)
-        }
+        let located = try await waitForLeader(deadline)
         let settings = client.configuration
         guard !located.namesakes.isEmpty, settings.clusterIDs[name] == nil, settings.ownStore != name,
             settings.home == nil
@@ -75,8 +79,16 @@ extension ClusterClient {
     func member(on node: NodeName, timeout: Duration?) async throws -> Member {
         let located = try await location(timeout: timeout)
         guard let member = located.configuration.members.first(where: { $0.id.node == node }) else {
-            throw FlotillaError(.unknownMember, "cluster \(name) has no member on node \(node)")
+            throw FlotillaError(noMemberOf: name, on: node)
         }
         return member
+    }
+}
+
+extension FlotillaError {
+    /// The error of a wait in which nothing was changed: `CancellationError` if the task is cancelled.
+    var orCancellation: any Error { Task.isCancelled ? CancellationError() : self }
+    init(noMemberOf cluster: ClusterName, on node: NodeName) {
+        self.init(.unknownMember, "cluster \(cluster) has no member on node \(node)")
     }
 }

@@ -46,6 +46,12 @@ struct LocateQuestion: Hashable {
 /// What the client knows about a cluster, and what waits to be sent there. Only used on the client's event loop.
 final class ClusterRoute {
     let name: ClusterName
+    /// The node whose member answers local queries; `nil` for any. Such a route has nothing but these.
+    let node: NodeName?
+    /// The lease for the next sessions; `nil` for that of the client's configuration.
+    var chosenLease: Duration?
+    /// Whether the cluster is among `ClientCore.clustersWithAbandoned`.
+    var hasAbandoned = false
     /// The waiting frames, by connection lane and kind of operation.
     var lanes: [[FrameQueue]]
     /// Whether the cluster is among `ClientCore.clustersToFlush`.
@@ -92,8 +98,9 @@ final class ClusterRoute {
     /// Answers to local queries don't count: any member gives them.
     var silentSince: NIODeadline?
 
-    init(name: ClusterName, lanes: Int, backOff: BackOff, refusalBackOff: BackOff) {
+    init(name: ClusterName, node: NodeName? = nil, lanes: Int, backOff: BackOff, refusalBackOff: BackOff) {
         self.name = name
+        self.node = node
         self.lanes = Array(
             repeating: Array(repeating: FrameQueue(), count: OperationKind.allCases.count), count: lanes)
         locateBackOff = backOff
@@ -140,7 +147,7 @@ final class ClusterRoute {
         }
         if located?.cluster != answer.cluster { addressesDisowning = [] }
         // A server that was removed is no member. It answers too, but its state never changes again.
-        if local == nil, let member = answer.configuration.member(answer.local) {
+        if local == nil, let member = answer.configuration.member(answer.local), node == nil || node == member.id.node {
             local = Target(uid: member.uid, id: member.id, address: address)
         }
         if answer.term < term {

@@ -81,6 +81,9 @@ enum Sink: Sendable {
     case caller(Caller)
     /// The pipeline with this number.
     case pipeline(Int)
+
+    /// Drops the result: no pipeline has this number.
+    static var nobody: Sink { .pipeline(0) }
 }
 
 /// A cluster, and which of the connections to each node is used.
@@ -89,4 +92,6 @@ struct RouteKey: Hashable, Sendable {
     var lane: Int
     /// The state machine that the cluster must have; `nil` where the caller answers for that.
     var machine: String?
+    /// The node whose member answers local queries; `nil` for any.
+    var node: NodeName?
 }

@@ -29,7 +29,7 @@ extension QueueSubscription {
         var failures = 0
         while let pending = nextCommand() {
             do {
-                guard case .done = try await send(pending.command) else {
+                guard case .done = try await send(pending) else {
                     throw FlotillaError(.sessionExpired, "the queue does not know the consumer's session")
                 }
                 recordReply(to: pending)
@@ -52,12 +52,17 @@ extension QueueSubscription {
 
     /// Sends a command, and returns the queue's reply. Throws `malformed` if the reply can't be decoded: the cluster is no
     /// queue.
-    private func send(_ command: Queue.Command) async throws -> Queue.Reply {
+    private func send(_ pending: PendingCommand) async throws -> Queue.Reply {
         var item = ByteBuffer()
         CommandItem.append(hasSession: queue.client.configuration.exactlyOnce, into: &item) {
-            command.encode(into: &$0)
+            pending.command.encode(into: &$0)
         }
         let raw = try await queue.submit(item, .command, nil)
+        if case .leave = pending.command {
+            state.withLock { if $0.epoch == pending.epoch { $0.leftAt = raw.index } }
+            // The session's next subscription must know it too.
+            _ = await queue.withSession { $0.leftQueueAt = raw.index }
+        }
         return try decode(raw.reply, as: Queue.Reply.self, what: "the cluster is no queue: its reply")
     }
 
@@ -68,7 +73,7 @@ extension QueueSubscription {
             if state.end == nil, let pending = Self.pendingCommand(&state) { return (pending, []) }
             state.isSending = false
             defer { state.sendWaiters = [] }
-            return (nil, state.sendWaiters)
+            return (nil, state.sendWaiters.map(\.continuation))
         }
         if pending == nil { endIfUnused() }
         for waiter in sendWaiters { waiter.resume() }
@@ -80,9 +85,12 @@ extension QueueSubscription {
         guard !state.consumers.isEmpty else {
             state.isUncertain = isUncertain || state.subscribed != nil
             guard state.isUncertain else { return nil }
+            state.isLeaving = true
             let working = state.hasOnlyLooked ? 0 : UInt32(clamping: state.messages.inHand)
             return PendingCommand(command: .leave(working: working), epoch: state.epoch)
         }
+        // Before `consume`: after it, the queue would send the new messages twice.
+        if state.needsResume, state.subscribed == nil, !isUncertain { return resume(&state) }
         let wanted = Subscription(prefetch: state.prefetch, working: state.working)
         if state.subscribed != wanted || isUncertain {
             state.isUncertain = true
@@ -93,7 +101,10 @@ extension QueueSubscription {
         if !returned.isEmpty {
             return PendingCommand(command: .giveBack(returned.keys.sorted()), epoch: state.epoch, returned: returned)
         }
-        guard state.needsResume else { return nil }
+        return state.needsResume ? resume(&state) : nil
+    }
+
+    private static func resume(_ state: inout State) -> PendingCommand {
         // An interruption from here on needs another `resume`.
         state.needsResume = false
         return PendingCommand(command: .resume, epoch: state.epoch)
@@ -107,9 +118,15 @@ extension QueueSubscription {
             case .consume(let prefetch, let working):
                 state.subscribed = Subscription(prefetch: prefetch, working: working)
                 state.isUncertain = false
+                guard state.isLeaving else { break }
+                // Only the queue knows whether the `leave` before it was applied, and so which messages the client holds.
+                state.isLeaving = false
+                state.messages = HeldMessages()
+                state.needsResume = true
             case .leave:
                 state.subscribed = nil
                 state.isUncertain = false
+                state.isLeaving = false
                 state.messages = HeldMessages()
             default: state.messages.release(pending.returned)
             }
@@ -126,7 +143,7 @@ extension QueueSubscription {
             // `resume` has failed and must be sent again.
             if case .resume = pending.command { state.needsResume = true }
             defer { state.sendWaiters = [] }
-            return state.sendWaiters
+            return state.sendWaiters.map(\.continuation)
         }
     }
 
@@ -152,15 +169,23 @@ extension QueueSubscription {
     ///
     /// - Throws: why a command failed. It is sent again as soon as possible.
     func waitUntilSent() async throws {
-        try Task.checkCancellation()
-        try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<Void, any Error>) in
-            let end = state.withLock { state -> Result<Void, FlotillaError>? in
-                if let end = state.end { return end }
-                state.sendWaiters.append(continuation)
-                return nil
+        let number = queue.client.submissions.nextNumber()
+        try await withTaskCancellationHandler {
+            try await withCheckedThrowingContinuation { (continuation: CheckedContinuation<Void, any Error>) in
+                let end = state.withLock { state -> Result<Void, any Error>? in
+                    if Task.isCancelled { return .failure(CancellationError()) }
+                    if let end = state.end { return end.mapError { $0 } }
+                    state.sendWaiters.append((number, continuation))
+                    return nil
+                }
+                if let end { return continuation.resume(with: end) }
+                startSending()
             }
-            if let end { return continuation.resume(with: end.mapError { $0 as any Error }) }
-            startSending()
+        } onCancel: {
+            let waiter = state.withLock { state in
+                state.sendWaiters.firstIndex { $0.number == number }.map { state.sendWaiters.remove(at: $0) }
+            }
+            waiter?.continuation.resume(throwing: CancellationError())
         }
     }
 }

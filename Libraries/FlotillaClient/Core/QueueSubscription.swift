@@ -28,10 +28,14 @@ final class QueueSubscription: Sendable {
         /// Whether a `consume` or `leave` was sent and not answered, so the queue may know something else than
         /// `subscribed`.
         var isUncertain = false
+        /// Whether a `leave` was sent and not answered. The messages that the client has may be others' by now.
+        var isLeaving = false
+        /// The index at which the session has last left the queue. Deliveries from before that are out of date.
+        var leftAt = LogIndex.zero
         var needsResume = false
         var isSending = false
         /// Resumed once the queue knows all about the consumers, or a command has failed.
-        var sendWaiters: [CheckedContinuation<Void, any Error>] = []
+        var sendWaiters: [(number: UInt64, continuation: CheckedContinuation<Void, any Error>)] = []
         /// Set when there are no more messages, since the cluster is gone or there are no consumers.
         var end: Result<Void, FlotillaError>?
         /// The task that receives the messages.
@@ -54,7 +58,10 @@ final class QueueSubscription: Sendable {
     let queue: ClusterClient<Queue>
     let state = Mutex(State())
 
-    init(_ queue: ClusterClient<Queue>) { self.queue = queue }
+    init(_ queue: ClusterClient<Queue>, leftAt: LogIndex) {
+        self.queue = queue
+        state.withLock { $0.leftAt = leftAt }
+    }
 
     // MARK: Messages
 
@@ -78,6 +85,7 @@ final class QueueSubscription: Sendable {
         switch message {
         case .message(let deliveries, _):
             state.withLock { state in
+                guard deliveries.since == .zero || deliveries.since > state.leftAt else { return }
                 for delivery in deliveries.list { state.messages.add(delivery) }
             }
             deliver()
@@ -112,7 +120,7 @@ final class QueueSubscription: Sendable {
             case .failure(let error): waiter.continuation.resume(throwing: error)
             }
         }
-        for waiter in sendWaiters { waiter.resume(with: end.mapError { $0 as any Error }) }
+        for waiter in sendWaiters { waiter.continuation.resume(with: end.mapError { $0 as any Error }) }
     }
 
     /// Removes the subscription from the client. The client's next consumer starts a new one.
@@ -159,6 +167,11 @@ final class QueueSubscription: Sendable {
         startSending()
     }
 
+    /// Removes all consumers, since the client is shut down.
+    func removeAllConsumers() {
+        for consumer in state.withLock({ $0.consumers }) { removeConsumer(consumer) }
+    }
+
     /// Waits for the next message of a consumer. Returns `nil` if the consumer has stopped, the client was shut down,
     /// or the task is cancelled.
     func next(for consumer: UInt64) async throws -> Queue.Delivery? {
@@ -192,7 +205,7 @@ final class QueueSubscription: Sendable {
 extension QueueSubscription.State {
     /// The next waiting consumer, with its message.
     fileprivate mutating func nextPair() -> (QueueSubscription.Waiter, Queue.Delivery)? {
-        guard let waiter = waiting.first, messages.hasNext, mayWorkOnMore(),
+        guard !isLeaving, let waiter = waiting.first, messages.hasNext, mayWorkOnMore(),
             let delivery = messages.take(for: waiter.consumer)
         else { return nil }
         waiting.removeFirst()
@@ -218,6 +231,8 @@ extension QueueSubscription.State {
         epoch += 1
         messages = HeldMessages()
         subscribed = nil
+        isLeaving = false
+        leftAt = .zero
         needsResume = false
     }
 }

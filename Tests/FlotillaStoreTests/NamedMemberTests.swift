@@ -1,0 +1,52 @@
+import FlotillaClient
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaStore
+import FlotillaWire
+import Testing
+
+/// Calls that name the nodes of a cluster's members.
+@Suite(.timeLimit(.minutes(2))) struct NamedMemberTests {
+    private static let patience = Duration.seconds(20)
+
+    /// Runs a test with three connected nodes.
+    private func withFleet(_ body: (FlotillaClient, [NodeName]) async throws -> Void) async throws {
+        try await withNodes(3) { nodes in
+            for node in nodes[1...] { try await node.store.join(nodes[0].store.node.address, timeout: Self.patience) }
+            try await body(nodes[0].store.client, nodes.map(\.store.node.name))
+        }
+    }
+
+    @Test func `servers are started from a plan, and each can be asked`() async throws {
+        try await withFleet { client, names in
+            let plan = ClusterPlan(try ClusterName("visits"), machine: "counter", nodes: Array(names[..<2]))
+            for name in names[..<2] { try await client.startServer(on: name, of: plan, timeout: Self.patience) }
+            let visits = client.cluster(plan.name, of: Counter.self)
+            try await visits.triggerElection(on: names[1], timeout: Self.patience)
+            let added = try await visits.process(Counter.Command(amount: 5), timeout: Self.patience)
+            for name in names[..<2] {
+                let result = try await visits.ask(
+                    Nothing(), on: name, after: AppliedEntry(index: added.index), timeout: Self.patience)
+                #expect(result.answer == 5 && result.name?.node == name)
+                #expect(try await visits.query(Nothing(), on: name) == 5)
+                #expect(try await visits.leader(on: name) == added.leader)
+            }
+            #expect(await code { _ = try await visits.query(Nothing(), on: names[2]) } == .unknownMember)
+            #expect(await code { _ = try await visits.leader(on: names[2]) } == .unknownMember)
+        }
+    }
+
+    @Test func `a list of members is set in one call`() async throws {
+        try await withFleet { client, names in
+            let name = try ClusterName("visits")
+            _ = try await client.startCluster(name, machine: "counter", nodes: [names[0]], timeout: Self.patience)
+            let visits = client.cluster(name, of: Counter.self)
+            try await visits.process(Counter.Command(amount: 5), timeout: Self.patience)
+            for _ in 0..<2 { try await visits.setMembers(Array(names[1...]), timeout: Self.patience) }
+            let members = try await visits.members(timeout: Self.patience).configuration.members
+            #expect(members.filter(\.isVoter).map(\.id.node) == Array(names[1...]) && members.count == 2)
+            #expect(try await visits.query(Nothing(), timeout: Self.patience) == 5)
+            #expect(await code { try await visits.setMembers([]) } == .invalidArgument)
+        }
+    }
+}
