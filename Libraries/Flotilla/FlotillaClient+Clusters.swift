@@ -15,11 +15,19 @@ extension FlotillaClient {
     public func counter(_ name: String) throws -> ClusterClient<Counter> { try cluster(name, machine: "counter") }
 
     /// A cluster that is a queue.
-    public func queue(_ name: String) throws -> ClusterClient<Queue> { try cluster(name, machine: "queue") }
+    public func queue(_ name: String) throws -> ClusterClient<Queue> { try queue(name, lease: nil) }
+
+    /// The same with a lease, as for `cluster(_:machine:of:lease:)`.
+    public func queue(_ name: String, lease: Duration?) throws -> ClusterClient<Queue> {
+        try cluster(name, machine: Queue.registryName, lease: lease)
+    }
 
     /// A cluster of locks, which also hold elections.
-    public func locks(_ name: String) throws -> LockCluster {
-        LockCluster(try cluster(name, machine: "locks"), companion("locks \(name)") { LockDesk() })
+    public func locks(_ name: String) throws -> ClusterClient<Locks> { try locks(name, lease: nil) }
+
+    /// The same with a lease, as for `cluster(_:machine:of:lease:)`.
+    public func locks(_ name: String, lease: Duration?) throws -> ClusterClient<Locks> {
+        try cluster(name, machine: Locks.registryName, lease: lease)
     }
 
     /// A cluster and the type of its state machine, which the caller must know.
@@ -29,10 +37,14 @@ extension FlotillaClient {
     ///   - machine: the name under which the nodes know the machine, to be compared with what the cluster has; `nil` where the
     ///     caller answers for that.
     ///   - type: the type of the machine.
+    ///   - lease: how long the cluster keeps this client's session, with its locks and jobs, after it has last heard of the
+    ///     client; 1 second to 1 hour. The client has one session with each cluster, and an open one keeps its lease.
     public func cluster<Machine: StateMachine>(
-        _ name: String, machine: String? = nil, of type: Machine.Type = Machine.self
+        _ name: String, machine: String? = nil, of type: Machine.Type = Machine.self, lease: Duration? = nil
     ) throws -> ClusterClient<Machine> {
-        observedCluster(try ClusterName(name), running: machine)
+        let cluster: ClusterClient<Machine> = observedCluster(try ClusterName(name), running: machine)
+        try cluster.choose(lease: lease)
+        return cluster
     }
 
     /// A cluster whose calls have spans and timings.

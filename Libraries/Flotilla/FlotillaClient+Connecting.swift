@@ -23,6 +23,14 @@ extension FlotillaClient: Service {
         try await connect(to: addresses(endpoints), configuration: configuration)
     }
 
+    /// The same with a list of endpoints.
+    @_disfavoredOverload
+    public static func connect(
+        to endpoints: [String], configuration: ClientConfiguration = ClientConfiguration()
+    ) async throws -> FlotillaClient {
+        try await connect(to: addresses(endpoints), configuration: configuration)
+    }
+
     /// Makes a client that connects as soon as something is asked of it, so that an application can start before its nodes.
     ///
     /// - Parameters:
@@ -33,6 +41,11 @@ extension FlotillaClient: Service {
     public convenience init(
         to endpoints: String..., configuration: ClientConfiguration = ClientConfiguration()
     ) throws {
+        try self.init(to: endpoints, configuration: configuration)
+    }
+
+    /// The same with a list of endpoints.
+    public convenience init(to endpoints: [String], configuration: ClientConfiguration = ClientConfiguration()) throws {
         try self.init(endpoints: Self.addresses(endpoints), configuration: configuration)
     }
 

@@ -2,59 +2,61 @@ import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
+import NIOCore
 
 extension FlotillaClient {
-    /// How many members a cluster gets where nobody says on which nodes.
+    /// How many members a cluster gets if the caller names no nodes.
     private static let membersByDefault = 3
 
-    /// Takes the cluster of a name, or starts one where there is none. Several processes may do so at the same time.
+    /// Returns the cluster of a name, and starts it if there is none. Several processes may do so at the same time.
     /// If the cluster exists, that takes one request.
     ///
     /// The access file of the nodes must let the client use the cluster, and only for a new one administer it.
     ///
     /// ```swift
-    /// let kv = try await client.create("kv", machine: "kv", of: KeyValue.self)
+    /// let kv = try await client.create("kv", of: KeyValue.self)
     /// ```
     ///
     /// - Parameters:
     ///   - name: the cluster's name.
-    ///   - machine: the name under which the nodes know the state machine: `kv`, `counter`, `queue`, `locks`, or one of your own.
+    ///   - machine: the name under which the nodes know the state machine, if that is not its `registryName`.
     ///   - type: the type of the state machine.
+    ///   - settings: the encoded configuration of a new cluster's state machine.
     ///   - nodes: the names of the nodes that get a member of a new cluster. Without, it is three, or all where there are fewer.
     ///     One node of the fleet may be silent then, but not two: they could have the cluster.
+    ///   - lease: as for `cluster(_:machine:of:lease:)`.
     ///   - timeout: bounds the whole call; `nil` for the client's own.
-    /// - Throws: `FlotillaError` with `invalidArgument` when the cluster that is there has another machine; `unreachable` when too
-    ///   many nodes are silent; `busy` while the node of a `StoreService` has no store yet; otherwise as `startCluster`. `NameError` for a text that is no name.
+    /// - Throws: `FlotillaError` with `invalidArgument` if the cluster exists with another machine; `unreachable` if too many
+    ///   nodes are silent; `busy` while the node of a `StoreService` has no store yet; otherwise as `startCluster`.
+    ///   `NameError` for a text that is no name.
     public func create<Machine: StateMachine>(
-        _ name: String, machine: String, of type: Machine.Type = Machine.self, on nodes: [String] = [],
-        timeout: Duration? = nil
+        _ name: String, machine: String? = nil, of type: Machine.Type = Machine.self,
+        settings: ByteBuffer = ByteBuffer(), on nodes: [String] = [], lease: Duration? = nil, timeout: Duration? = nil
     ) async throws -> ClusterClient<Machine> {
-        let cluster: ClusterClient<Machine> = try self.cluster(name, machine: machine)
-        try await start(cluster.name, machine, on: nodes, timeout)
-        return cluster
-    }
-
-    /// Takes the cluster of locks that has a name, or starts one where there is none.
-    ///
-    /// - Throws: as `create(_:machine:of:on:timeout:)`.
-    public func createLocks(
-        _ name: String, on nodes: [String] = [], timeout: Duration? = nil
-    ) async throws -> LockCluster {
-        let locks = try locks(name)
-        try await start(try ClusterName(name), "locks", on: nodes, timeout)
-        return locks
-    }
-
-    /// Starts a cluster unless there is one.
-    private func start(
-        _ name: ClusterName, _ machine: String, on nodes: [String], _ timeout: Duration?
-    ) async throws {
+        let machine = machine ?? Machine.registryName
+        let cluster: ClusterClient<Machine> = try self.cluster(name, machine: machine, lease: lease)
         let found = try await findOrStartCluster(
-            name, machine: machine, on: try nodes.map { try NodeName($0) }, size: Self.membersByDefault,
-            timeout: timeout)
+            cluster.name, machine: machine, settings: settings, on: try nodes.map { try NodeName($0) },
+            size: Self.membersByDefault, timeout: timeout)
         guard found == machine else {
             throw FlotillaError(
                 .invalidArgument, "there is a cluster \(name) already, with the state machine '\(found)'")
         }
+        return cluster
+    }
+
+    /// The same as `create(name, of: Locks.self)`.
+    public func createLocks(
+        _ name: String, on nodes: [String] = [], timeout: Duration? = nil
+    ) async throws -> LockCluster {
+        try await create(name, of: Locks.self, on: nodes, timeout: timeout)
+    }
+
+    /// Deletes a cluster with all its data.
+    ///
+    /// - Throws: as the call that takes a `ClusterName`; `NameError` for a text that is no name.
+    @_disfavoredOverload
+    public func deleteCluster(_ name: String, timeout: Duration? = nil) async throws {
+        try await deleteCluster(try ClusterName(name), timeout: timeout)
     }
 }

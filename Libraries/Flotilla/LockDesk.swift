@@ -3,37 +3,50 @@ import FlotillaMachines
 import FlotillaWire
 import Synchronization
 
-/// What a task hears about the lock that it wants or has.
+/// What a task hears about the lock that it wants or holds.
 enum LockNews: Sendable {
-    /// No other task of this client wants the lock or has it any more: the cluster may be asked for it.
+    /// It may ask the cluster: the client's earlier tasks are in the cluster's line, or gone.
     case turn
-    /// The client's session has the lock, with this token.
-    case granted(LogIndex)
-    /// What the cluster has told meanwhile may be lost.
+    /// The cluster has granted the lock to the client's session.
+    case granted(Locks.Granted)
+    /// Messages of the cluster may be lost, or the client has another session.
     case interrupted
-    /// The client has another session, and what belonged to the one before is gone.
-    case sessionChanged
-    /// The task has waited for as long as it wanted to.
+    /// A time has come that the task has asked for.
     case timeIsOver
-    /// The cluster tells nothing more.
+    /// The cluster tells nothing more, or the client is being shut down.
     case ended(FlotillaError)
 }
 
-/// Has the tasks of one client take turns at the locks of a cluster, which knows the client as one owner, by its session.
+/// Puts the tasks of one client in line for the locks of a cluster, in the order in which they came, and hands them the
+/// cluster's messages.
+///
+/// A task with a ticket waits at the cluster, so that the order holds among all clients. A cluster of version 0 knows only
+/// one claim for each session, so there the later tasks wait here.
 final class LockDesk: Sendable {
-    /// A task that wants a lock or has it.
+    /// A task that wants a lock or holds it.
     fileprivate struct Place {
+        enum Stage { case waitsHere, hasTurn, isInLine }
+
         var number: UInt64
         var inbox: AsyncStream<LockNews>.Continuation
+        var stage = Stage.waitsHere
     }
 
     fileprivate struct State {
-        /// In the order in which they came; the first of each lock has its turn.
+        /// In the order in which they came.
         var places: [String: [Place]] = [:]
         var lastNumber: UInt64 = 0
-        /// Whether what the cluster tells the session is being taken.
+        /// How many places are in the cluster's line.
+        var inLine = 0
+        /// Whether the cluster's messages are being taken.
         var isListening = false
+        /// Whether the cluster is known to have tickets.
+        var hasTickets = false
     }
+
+    /// With so many tasks in the cluster's lines, only the first task of each lock joins them. So one client does not use up
+    /// the cluster's room for claims.
+    fileprivate static let inLineMax = 256
 
     private let state = Mutex(State())
 
@@ -47,35 +60,44 @@ final class LockDesk: Sendable {
         let number = state.withLock { state in
             state.lastNumber += 1
             state.places[lock, default: []].append(Place(number: state.lastNumber, inbox: inbox))
-            if state.places[lock]?.count == 1 { inbox.yield(.turn) }
+            state.passTurn(at: lock)
             return state.lastNumber
         }
         return (number, news)
     }
 
-    /// A task has nothing to do with a lock any more, and neither has the client's session, if it was the task's turn.
-    func leave(_ lock: String, _ number: UInt64) {
+    /// The cluster has a task's claim with a ticket, so the next task may ask.
+    func noteInLine(_ lock: String, _ number: UInt64) {
         state.withLock { state in
-            guard var places = state.places[lock] else { return }
-            let first = places.first?.number
-            places.removeAll { $0.number == number }
-            state.places[lock] = places.isEmpty ? nil : places
-            if let next = places.first, next.number != first { next.inbox.yield(.turn) }
+            guard let position = state.position(of: number, at: lock) else { return }
+            state.places[lock]?[position].stage = .isInLine
+            state.inLine += 1
+            state.passTurn(at: lock)
         }
     }
 
-    /// A task has waited for as long as it wanted to.
-    func giveUp(_ lock: String, _ number: UInt64) {
+    /// A task has nothing to do with a lock any more, and the cluster has no claim of it.
+    func leave(_ lock: String, _ number: UInt64) {
         state.withLock { state in
-            _ = state.places[lock]?.first { $0.number == number }?.inbox.yield(.timeIsOver)
+            guard let position = state.position(of: number, at: lock) else { return }
+            if state.places[lock]?.remove(at: position).stage == .isInLine { state.inLine -= 1 }
+            if state.places[lock]?.isEmpty == true { state.places[lock] = nil }
+            state.passTurn(at: lock)
+        }
+    }
+
+    /// Tells one task.
+    func tell(_ news: LockNews, _ lock: String, _ number: UInt64) {
+        state.withLock { state in
+            _ = state.position(of: number, at: lock).map { state.places[lock]?[$0].inbox.yield(news) }
         }
     }
 
     // MARK: The cluster
 
-    /// Takes what the cluster tells the client's session from now on, unless that is being done.
+    /// Takes the cluster's messages to the client's session from now on, unless that is being done.
     ///
-    /// - Throws: `FlotillaError` when no session could be begun.
+    /// - Throws: `FlotillaError` when no session could be opened.
     func listen(to locks: ClusterClient<Locks>) async throws(FlotillaError) {
         guard !state.withLock({ $0.isListening }) else { return }
         let (_, messages) = try await locks.messages()
@@ -86,15 +108,24 @@ final class LockDesk: Sendable {
         if isFirst { Task { await take(messages) } }
     }
 
+    /// Whether the cluster runs a version with tickets. It is asked until it does.
+    func hasTickets(_ locks: ClusterClient<Locks>) async throws -> Bool {
+        if state.withLock({ $0.hasTickets }) { return true }
+        var unobserved = locks
+        unobserved.observer = nil
+        guard case .version(let version) = try await unobserved.query(.version), version > 0 else { return false }
+        state.withLock { $0.hasTickets = true }
+        return true
+    }
+
     private func take(_ messages: SessionMessages<Locks>) async {
         var iterator = messages.makeAsyncIterator()
-        let over = FlotillaError(.shuttingDown, "the client was shut down")
-        var end = over
+        var end = FlotillaError.clientWasShutDown
         while true {
             do throws(FlotillaError) {
                 guard let message = try await iterator.next() else { return finish(end) }
                 hear(message)
-                end = over
+                end = .clientWasShutDown
             } catch {
                 // One that can't be read is followed by others; the end of the cluster is not.
                 end = error
@@ -106,9 +137,16 @@ final class LockDesk: Sendable {
         state.withLock { state in
             switch message {
             case .message(let granted, _):
-                state.places[granted.lock]?.first?.inbox.yield(.granted(granted.token))
-            case .interrupted: state.tellAll(.interrupted)
-            case .sessionChanged: state.tellAll(.sessionChanged)
+                // Only the task that has its turn can have a claim without a ticket.
+                let place = state.places[granted.lock]?.first {
+                    granted.ticket == 0 ? $0.stage == .hasTurn : $0.number == granted.ticket
+                }
+                place?.inbox.yield(.granted(granted))
+            case .interrupted: state.tellAskers(.interrupted)
+            case .sessionChanged:
+                // It may be another cluster of the same name.
+                state.hasTickets = false
+                state.tellAskers(.interrupted)
             case .applied: break
             }
         }
@@ -117,14 +155,34 @@ final class LockDesk: Sendable {
     private func finish(_ end: FlotillaError) {
         state.withLock { state in
             state.isListening = false
-            state.tellAll(.ended(end))
+            state.hasTickets = false
+            state.tellAskers(.ended(end))
         }
     }
 }
 
 extension LockDesk.State {
-    /// Tells those who have their turn.
-    fileprivate func tellAll(_ news: LockNews) {
-        for places in places.values { places.first?.inbox.yield(news) }
+    fileprivate func position(of number: UInt64, at lock: String) -> Int? {
+        places[lock]?.firstIndex { $0.number == number }
     }
+
+    /// Gives the turn to the first task that is not in the cluster's line.
+    fileprivate mutating func passTurn(at lock: String) {
+        guard let position = places[lock]?.firstIndex(where: { $0.stage != .isInLine }),
+            places[lock]?[position].stage == .waitsHere, position == 0 || inLine < LockDesk.inLineMax
+        else { return }
+        places[lock]?[position].stage = .hasTurn
+        places[lock]?[position].inbox.yield(.turn)
+    }
+
+    /// Tells the tasks that may have asked the cluster.
+    fileprivate func tellAskers(_ news: LockNews) {
+        for places in places.values {
+            for place in places.prefix(while: { $0.stage != .waitsHere }) { place.inbox.yield(news) }
+        }
+    }
+}
+
+extension FlotillaError {
+    static let clientWasShutDown = FlotillaError(.shuttingDown, "the client was shut down")
 }

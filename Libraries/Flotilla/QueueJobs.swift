@@ -2,6 +2,7 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
+import ServiceLifecycle
 
 /// The messages of a queue, for whoever works on them.
 public struct QueueJobs: AsyncSequence, Sendable {
@@ -26,13 +27,19 @@ public struct QueueJobs: AsyncSequence, Sendable {
             prefetch = jobs.prefetch
         }
 
-        /// The next message; `nil` when the client was shut down or the task is cancelled.
+        /// The next message; `nil` when the client was shut down, the task is cancelled, or its service shuts down
+        /// gracefully.
         ///
         /// - Throws: `FlotillaError` when the queue can't be reached at first, or is gone.
         public mutating func next() async throws -> QueueJob? {
-            let loop = try await begun()
-            var deliveries = loop.consumer.makeAsyncIterator()
-            return try await deliveries.next().map { QueueJob($0, of: loop.consumer) }
+            guard !Task.isShuttingDownGracefully else { return nil }
+            do {
+                let loop = try await begun()
+                return try await cancelWhenGracefulShutdown {
+                    var deliveries = loop.consumer.makeAsyncIterator()
+                    return try await deliveries.next().map { QueueJob($0, of: loop.consumer) }
+                }
+            } catch is CancellationError { return nil }
         }
 
         private mutating func begun() async throws -> Loop {
@@ -41,7 +48,9 @@ public struct QueueJobs: AsyncSequence, Sendable {
                 throw FlotillaError(
                     .invalidArgument, "prefetch \(prefetch): 1 to \(Queue.Settings.prefetchMax) are possible")
             }
-            let begun = Loop(try await queue.consume(prefetch: UInt32(prefetch)))
+            let begun = try await cancelWhenGracefulShutdown { [queue, prefetch] in
+                Loop(try await queue.consume(prefetch: UInt32(prefetch)))
+            }
             loop = begun
             return begun
         }

@@ -6,11 +6,13 @@ import FlotillaWire
 import Logging
 import NIOCore
 import ServiceLifecycle
+import Synchronization
 
 /// A node in your own program, which forms one store with the same program on other machines.
 ///
 /// ```swift
-/// let store = try StoreService(at: "app-1:7401", among: ["app-1:7401", "app-2:7401", "app-3:7401"], in: "data")
+/// let hosts = ["app-1:7401", "app-2:7401", "app-3:7401"]
+/// let store = try StoreService(at: "app-1:7401", among: hosts, in: "data", of: Seats.self)
 /// try await ServiceGroup(services: [store], gracefulShutdownSignals: [.sigterm], logger: logger).run()
 /// ```
 ///
@@ -26,7 +28,9 @@ public final class StoreService: Service {
     public let id: ClusterName
     /// The node. It also runs closures on the state of its state machines.
     public let node: FlotillaNode
-    private let founder: StoreFounder
+    let founder: StoreFounder
+    /// Whether `reset` has deleted the node's store.
+    let wasReset = Atomic(false)
     private let machines: MachineRegistry
 
     /// Creates a node. Call `run`, or have a `ServiceGroup` call it.
@@ -34,8 +38,10 @@ public final class StoreService: Service {
     /// - Parameters:
     ///   - address: the address of this node, as `host:port`. Others reach it there, and it listens there. It must stay the same,
     ///     because the node is named after it. Some systems, such as Debian, resolve their own host name to 127.0.1.1, which others
-    ///     can't reach: then set another `listen` in `configure`.
-    ///   - addresses: the addresses of all nodes that form the store, this one included. The same list on each.
+    ///     can't reach: then set another `listen` in `configure`. With port 0, the default, the system chooses a port. That is
+    ///     for a single node, as in a test; it is named after its directory.
+    ///   - addresses: the addresses of all nodes that form the store, this one included. The same list on each. By default the
+    ///     node is alone.
     ///   - directory: the node's data directory.
     ///   - id: the name of the store; `nil` for `Store.defaultID()`.
     ///   - machine: the name of the store's state machine.
@@ -45,30 +51,15 @@ public final class StoreService: Service {
     ///   - configure: can change the other settings of the node.
     /// - Throws: `FlotillaError` with `invalidArgument`, or `NameError`, if an argument makes no sense.
     public init(
-        at address: String, among addresses: [String], in directory: String, id: String? = nil, machine: String = "kv",
+        at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
+        machine: String = "kv",
         settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
         handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
         configure: (inout NodeConfiguration) -> Void = { _ in }
     ) throws {
-        let own = try NodeAddress(address)
-        let all = try addresses.map { try NodeAddress($0) }
-        guard Set(all).count == all.count, all.count <= Limits.members, all.contains(own) else {
-            throw FlotillaError(
-                .invalidArgument,
-                "\(own) must be one of at most \(Limits.members) different addresses, not of \(addresses)")
-        }
-        func name(_ address: NodeAddress) throws -> NodeName { try NodeName("\(address)".replacing(":", with: "-")) }
-        var configuration = NodeConfiguration(name: try name(own), listen: own, dataDirectory: directory)
-        configuration.advertise = own
-        configure(&configuration)
-        // If the program names its nodes itself, the names of the others are known only once they have answered.
-        if configuration.name == (try name(own)), configuration.peers.isEmpty {
-            configuration.peers = try all.filter { $0 != own }.map { (try name($0), $0) }
-        }
+        let (configuration, own, all) = try Self.place(
+            at: address, among: addresses ?? [address], in: directory, configure)
         self.machines = machines
-        guard configuration.listen.port > 0 else {
-            throw FlotillaError(.invalidArgument, "a node of a store must listen on a certain port")
-        }
         self.id = if let id { try ClusterName(id) } else { try Store.defaultID() }
         node = FlotillaNode(configuration: configuration, machines: machines, handlers: handlers, logger: logger)
         var client = ClientConfiguration()
@@ -85,6 +76,66 @@ public final class StoreService: Service {
             own: own, all: all.sorted { $0.description < $1.description }, logger: logger)
     }
 
+    /// Creates a node whose store runs a state machine of your own. It is registered beside `machines`. Otherwise as the other
+    /// initializer.
+    public convenience init<Machine: StateMachine>(
+        at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
+        of machine: Machine.Type, settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
+        handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
+        configure: (inout NodeConfiguration) -> Void = { _ in }
+    ) throws {
+        var machines = machines
+        if !machines.names(of: machine).contains(Machine.registryName) { machines.register(machine) }
+        try self.init(
+            at: address, among: addresses, in: directory, id: id, machine: Machine.registryName, settings: settings,
+            machines: machines, handlers: handlers, logger: logger, configure: configure)
+    }
+
+    /// Makes the configuration of the node.
+    ///
+    /// - Returns: also its address and those of all nodes, with the port that the system has chosen.
+    private static func place(
+        at address: String, among addresses: [String], in directory: String,
+        _ configure: (inout NodeConfiguration) -> Void
+    ) throws -> (configuration: NodeConfiguration, own: NodeAddress, all: [NodeAddress]) {
+        var own = try NodeAddress(address)
+        var all = try addresses.map { try NodeAddress($0) }
+        guard Set(all).count == all.count, all.count <= Limits.members, all.contains(own) else {
+            throw FlotillaError(
+                .invalidArgument,
+                "\(own) must be one of at most \(Limits.members) different addresses, not of \(addresses)")
+        }
+        func name(_ address: NodeAddress) throws -> NodeName { try NodeName("\(address)".replacing(":", with: "-")) }
+        var configuration = NodeConfiguration(name: try name(own), listen: own, dataDirectory: directory)
+        if own.port == 0, all.count == 1 {
+            let reserved = try ReservedPort(on: own.host)
+            (own, all) = (reserved.address, [reserved.address])
+            let checksum = Array(directory.utf8).withUnsafeBytes { Checksum.crc32c($0) }
+            configuration.name = try NodeName("local-\(String(checksum, radix: 16))")
+            configuration.listen = own
+            configuration.reservedPort = reserved
+        }
+        configuration.advertise = own
+        configure(&configuration)
+        if configuration.reservedPort?.address != configuration.listen { configuration.reservedPort = nil }
+        guard configuration.listen.port > 0, all.allSatisfy({ $0.port > 0 }) else {
+            throw FlotillaError(.invalidArgument, "a node of a store with several nodes must listen on a certain port")
+        }
+        // If the program names its nodes itself, the names of the others are known only once they have answered.
+        if configuration.name == (try name(own)), configuration.peers.isEmpty {
+            configuration.peers = try all.filter { $0 != own }.map { (try name($0), $0) }
+        }
+        return (configuration, own, all)
+    }
+
+    /// The address at which others reach the node. Waits until it serves.
+    ///
+    /// - Throws: as `FlotillaNode.address`.
+    public func address() async throws -> NodeAddress {
+        _ = try await node.address()
+        return founder.own
+    }
+
     /// A client of the store's state machine. If that has another type, all commands and queries fail with `invalidArgument`.
     public func cluster<Machine: StateMachine>(of machine: Machine.Type = Machine.self) -> ClusterClient<Machine> {
         let names = machines.names(of: machine)
@@ -98,8 +149,8 @@ public final class StoreService: Service {
     /// Runs the node until the task is cancelled, the service group shuts down gracefully, or the node must stop. Sees to it
     /// that the node has the store. Can be called once.
     ///
-    /// The client is shut down before the node, so that its sessions end at once. Otherwise queues would keep its messages
-    /// until the lease of the session ends, for example.
+    /// The client is shut down before the node, so that its sessions end at once, after the work under its locks. Otherwise
+    /// its locks and jobs would stay taken until the lease ends.
     ///
     /// - Throws: what `FlotillaNode.run` throws; `FlotillaError` with `invalidArgument` if the node can't have a store
     ///   together with the others.

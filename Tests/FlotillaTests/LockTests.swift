@@ -100,18 +100,109 @@ import Testing
     /// Otherwise a task that does not want to wait would be told that others have the lock.
     @Test func `the client's next task has its turn as soon as a lock was given back`() async throws {
         try await withNode("locks") { _, client in
-            let locks = client.cluster(try ClusterName("locks"), of: Locks.self)
-            let desk = LockDesk()
+            let locks = try client.locks("locks")
             for _ in 0..<100 {
-                let claim = LockClaim("a", of: locks, at: desk, patience: nil)
-                _ = try await claim.acquire()
-                await claim.giveBack(isAwaited: true)
+                try await locks.withLock("a") { _ in }
+                let desk = client.companion("locks locks") { LockDesk() }
                 let (number, news) = desk.enter("a")
-                desk.giveUp("a", number)
+                desk.tell(.timeIsOver, "a", number)
                 let first = await news.first { _ in true }
                 desk.leave("a", number)
                 guard case .turn? = first else { throw TooLate(description: "the next task's turn") }
             }
+        }
+    }
+
+    @Test func `waiters are served in the order in which they came, and holder names each`() async throws {
+        try await withNode("locks") { node, client in
+            let other = try await anotherClient(of: node)
+            let (locks, elsewhere) = (try client.locks("locks"), try other.locks("locks"))
+            let (names, notes) = (["a1", "a2", "a3", "b1", "b2", "a4"], Notes())
+            let waiters = try await locks.withLock("a", waiting: .seconds(Int64.max)) { _ in
+                #expect(try await elsewhere.holder(of: "a")?.name == LockHolder.thisProcess)
+                var waiters: [Task<Void, any Error>] = []
+                for name in names {
+                    waiters.append(
+                        Task {
+                            try await (name.hasPrefix("a") ? locks : elsewhere).withLock("a", as: name) { _ in
+                                notes.add(try await locks.holder(of: "a")?.name ?? "nobody")
+                            }
+                        })
+                    try await eventually("\(name) waits") {
+                        let values = try await client.overview().servers[0].values
+                        return values.contains { $0.name.hasSuffix("locks_waiting") && $0.value == waiters.count }
+                    }
+                }
+                return waiters
+            }
+            for waiter in waiters { try await waiter.value }
+            #expect(notes.all == names)
+            await other.shutdown()
+        }
+    }
+
+    @Test func `more tasks than the client puts in the cluster's line all get the lock`() async throws {
+        try await withNode("locks") { _, client in
+            let (locks, owners) = (try client.locks("locks"), Owners())
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for _ in 0..<300 {
+                    group.addTask {
+                        try await locks.withLock("a") { token in
+                            #expect(owners.enter(token))
+                            owners.leave()
+                        }
+                    }
+                }
+                try await group.waitForAll()
+            }
+            #expect(owners.tokens.count == 300)
+        }
+    }
+
+    @Test func `a client chooses the lease of its session`() async throws {
+        try await withNode { _, client in
+            let locks = try await client.create("elections", of: Locks.self, lease: .seconds(5))
+            let expiry = try await locks.withLock("a") { _ in await locks.sessionExpiry() }
+            #expect(try #require(expiry) <= .now + .seconds(5))
+            #expect(
+                await failure { _ = try client.locks("locks", lease: .milliseconds(999)) }?.code == .invalidArgument)
+        }
+    }
+
+    // MARK: Shutdown
+
+    @Test func `a shutdown frees a lock only after its work has ended`() async throws {
+        try await withNode("locks") { node, client in
+            let other = try await anotherClient(of: node)
+            let (locks, elsewhere, notes) = (try other.locks("locks"), try client.locks("locks"), Notes())
+            let holding = Task {
+                try await locks.withLock("a") { token in
+                    notes.add("begun")
+                    try? await Task.sleep(for: .seconds(60))
+                    // It cleans up, and the lock must still be its own behind a later command.
+                    let holder = try await Task {
+                        try await elsewhere.withLock("b") { _ in }
+                        return try await elsewhere.holder(of: "a")
+                    }.value
+                    notes.add(holder?.token == token ? "ended" : "lost")
+                }
+            }
+            try await eventually("the work has begun") { notes.all == ["begun"] }
+            await other.shutdown()
+            #expect(notes.all == ["begun", "ended"])
+            await #expect(throws: LockLost.self) { try await holding.value }
+            try await elsewhere.withLock("a", waiting: .seconds(20)) { _ in }
+        }
+    }
+
+    @Test func `work that shuts its own client down does not wait for itself, and keeps the lock`() async throws {
+        try await withNode("locks") { node, client in
+            let other = try await anotherClient(of: node)
+            await #expect(throws: LockLost.self) {
+                try await other.locks("locks").withLock("a") { _ in await other.shutdown() }
+            }
+            try await client.locks("locks").withLock("b") { _ in }
+            #expect(try await client.locks("locks").holder(of: "a") != nil)
         }
     }
 
@@ -152,6 +243,27 @@ import Testing
             try await locks.withLock("a") { _ in }
             await other.shutdown()
         }
+    }
+
+    @Test func `work that ends before the client has noticed the loss is no success`() async throws {
+        try await withNode("locks") { _, client in
+            let locks = try client.locks("locks")
+            // As after a suspension of the process, and as after a sleep of its host, which its clock does not count.
+            await #expect(throws: LockLost.self) {
+                try await locks.withLock("a") { _ in _ = await locks.withSession { $0.life.end = .now() } }
+            }
+            await #expect(throws: LockLost.self) {
+                try await anotherLock(client) { try await self.endSession(of: client) }
+            }
+        }
+    }
+
+    /// Does something under a lock, once the client is sure of its session again.
+    private func anotherLock(_ client: FlotillaClient, _ work: @escaping @Sendable () async throws -> Void) async throws
+    {
+        let locks = try client.locks("locks")
+        _ = await locks.withSession { $0.isKept(since: .now()) }
+        try await locks.withLock("b") { _ in try await work() }
     }
 
     @Test func `the work is cancelled when nothing is heard of the cluster for a lease`() async throws {

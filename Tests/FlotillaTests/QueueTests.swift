@@ -46,6 +46,25 @@ import Testing
         }
     }
 
+    @Test func `a job that no loop has seen does not count when the client is shut down`() async throws {
+        try await withNode { node, client in
+            let queue = try await startQueue("once", of: client) { $0.deliveriesMax = 1 }
+            for round in 1...10 {
+                for text in ["seen", "unseen"] { try await queue.enqueue(text) }
+                let other = try await anotherClient(of: node)
+                for try await job in try other.queue("once").jobs(prefetch: 4) {
+                    try await job.settle()
+                    break
+                }
+                await other.shutdown()
+                guard case .status(let status) = try await queue.query(.status) else {
+                    throw TooLate(description: "status")
+                }
+                #expect(status.ready == round && status.dead == 0)
+            }
+        }
+    }
+
     private func startQueue(
         _ name: String, of client: FlotillaClient, _ change: (inout Queue.Settings) -> Void
     ) async throws -> ClusterClient<Queue> {

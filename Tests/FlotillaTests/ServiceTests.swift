@@ -34,6 +34,38 @@ import Testing
         }
     }
 
+    private struct Loop: Service {
+        let body: @Sendable () async throws -> Void
+        func run() async throws { try await body() }
+    }
+
+    @Test func `workers, leaders and candidates end at a graceful shutdown`() async throws {
+        try await withNode("queue", "locks") { _, client in
+            let (queue, locks, notes) = (try client.queue("queue"), try client.locks("locks"), Notes())
+            let worker = Loop {
+                for try await job in queue.jobs() {
+                    try await job.settle()
+                    notes.add("worked")
+                }
+            }
+            let candidate = Loop {
+                try await locks.lead("boss") { _ in
+                    notes.add("leads")
+                    try await Task.sleep(for: .seconds(3_600))
+                }
+            }
+            let group = ServiceGroup(
+                services: [worker, candidate, candidate],
+                logger: Logger(label: "services", factory: { _ in SwiftLogNoOpLogHandler() }))
+            async let running: Void = group.run()
+            try await queue.enqueue("job")
+            try await eventually("both have begun") { Set(notes.all) == ["worked", "leads"] }
+            await group.triggerGracefulShutdown()
+            try await running
+            try await eventually("nobody leads") { try await locks.holder(of: "boss") == nil }
+        }
+    }
+
     @Test func `it is shut down when its task is cancelled`() async throws {
         try await withNode("counter") { node, _ in
             let client = try FlotillaClient(to: "\(node.endpoint), \(node.endpoint)")

@@ -1,0 +1,50 @@
+import FlotillaClient
+import FlotillaWire
+import Synchronization
+
+/// Who belongs to the store. These calls work while the service runs.
+extension StoreService {
+    /// Asks the leader for the members of the store, in order of their names.
+    public func members(timeout: Duration? = nil) async throws -> [ServerID] {
+        try await store().members(timeout: timeout)
+    }
+
+    /// Asks the leader for the nodes that have a member of the store, in order of their names.
+    public func nodes(timeout: Duration? = nil) async throws -> [NodeName] {
+        try await store().nodes(timeout: timeout)
+    }
+
+    /// Has this node join the store of another node, and returns once it votes there. **The data in this node's own store is
+    /// discarded.** Does nothing if the node is a member already.
+    ///
+    /// A node whose `among` names a host of the store joins by itself. This call is for one that has begun alone.
+    ///
+    /// - Parameter address: any node of the other store, as `host:port`.
+    /// - Throws: as `Store.join`; `NameError` for a text that is no address.
+    public func join(_ address: String, timeout: Duration? = nil) async throws {
+        let other = try NodeAddress(address)
+        let store = try await store()
+        if wasReset.load(ordering: .relaxed) {
+            try await store.start(machine: founder.machine, settings: founder.settings, timeout: timeout)
+        } else {
+            try await client.waitForOwnStore(timeout: timeout)
+        }
+        try await store.join(other, timeout: timeout)
+    }
+
+    /// Removes this node's member from the store, and deletes its data. **If it is the only member, all data of the store is
+    /// deleted.** Its members of other clusters stay.
+    ///
+    /// The node then has no store until it calls `join`, or until its next start.
+    ///
+    /// - Throws: as `Store.reset`.
+    public func reset(timeout: Duration? = nil) async throws {
+        try await store().reset(timeout: timeout)
+        wasReset.store(true, ordering: .relaxed)
+    }
+
+    private func store() async throws -> Store {
+        _ = try await node.address()
+        return try await Store.store(id, of: client)
+    }
+}
