@@ -18,6 +18,7 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case kernel = "the kernel"
         case client = "the client protocol"
         case mutualExclusion = "mutual exclusion"
+        case lease = "a session lives as long as its client was told"
         case uniqueName = "one name is one cluster"
         case clusterSize = "a move or a repair keeps the size"
         case damagedVoter = "a damaged server votes until it is removed"

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
@@ -7,7 +8,7 @@ import NIOCore
 /// A process that takes locks of a cluster, one after the other. Each reply proves how long it has held one.
 ///
 /// It asks again and again how it stands, so it needs no messages of the machine. A command that is not answered is
-/// followed by another one, and never sent twice.
+/// followed by another one, and never sent twice. It also checks that its session does not end while it may count on it.
 final class LockClient: ClientConnectionOwner {
     /// What the last reply has said about the lock.
     private enum Claim {
@@ -31,12 +32,18 @@ final class LockClient: ClientConnectionOwner {
     private var connections: [Int: ClientConnection] = [:]
     private var lastNumber: UInt64 = 0
     private var session: UInt64?
+    /// The lease of the session, in nanoseconds.
+    private var lease: UInt64 = 0
+    /// Until when a real client would work under a lock.
+    private var certainUntil: UInt64 = 0
     private var serial: UInt64 = 0
     /// The request for a session, the last keep-alive, and the last command.
     private var opening: Sent?
     private var keepAlive: Sent?
     private var command: Sent?
     private var lock = ""
+    /// The ticket of the claim; 0 if the cluster had none when it began.
+    private var ticket: UInt64 = 0
     private var claim = Claim.none
     /// Whether it sleeps and gives up waiting now and then.
     private var isRestless = true
@@ -63,6 +70,7 @@ final class LockClient: ClientConnectionOwner {
     func start() {
         world.scheduler.after(random.time(2_000_000...60_000_000)) { [self] in
             guard !isOver, world.isRunning else { return }
+            checkLease()
             act()
             start()
         }
@@ -81,6 +89,17 @@ final class LockClient: ClientConnectionOwner {
         connections = [:]
     }
 
+    private func checkLease() {
+        guard let session, world.scheduler.now < certainUntil else { return }
+        for (node, server) in world.servers(of: cluster)
+        where server.hasMachine && server.failure == nil && server.applied.rawValue >= session
+            && !server.machine.sessions.contains(session)
+        {
+            let early = (certainUntil - world.scheduler.now) / 1_000_000
+            return world.fail(.lease, "session \(session) has ended on node \(node + 1), \(early) ms too early")
+        }
+    }
+
     // MARK: Sending
 
     private func act() {
@@ -91,10 +110,15 @@ final class LockClient: ClientConnectionOwner {
         let (node, server) = random.pick(leaders)
         guard let session else {
             guard isLate(opening) else { return }
-            opening = ask(.openSession(server.uid, home: nil, timeoutMilliseconds: 1_000), of: node)
+            let request: ClientRequest =
+                if let chosen: UInt32 = random.pick([nil, 1_000, 2_500]) {
+                    .openSessionWithLease(server.uid, home: nil, timeoutMilliseconds: 1_000, leaseMilliseconds: chosen)
+                } else {
+                    .openSession(server.uid, home: nil, timeoutMilliseconds: 1_000)
+                }
+            opening = ask(request, of: node)
             return
         }
-        let lease = world.plan.options.sessions.map { UInt64($0.leaseMilliseconds) * 1_000_000 } ?? 60_000_000_000
         if keepAlive.map({ $0.time + lease / 4 <= now }) ?? true {
             keepAlive = ask(.keepSessions(server.uid, [session]), of: node)
         }
@@ -103,7 +127,11 @@ final class LockClient: ClientConnectionOwner {
             sleepEnd = now + random.time(0...2 * lease)
             return
         }
-        command = send(nextCommand(), in: session, to: server.uid, on: node)
+        if case .none = claim {
+            lock = random.pick(Self.locks)
+            ticket = server.machineVersion > 0 ? lastNumber : 0
+        }
+        command = send(releasing: wantsToRelease(), in: session, to: server.uid, on: node)
     }
 
     /// Whether nothing is on its way any more, as far as a client can know.
@@ -111,26 +139,29 @@ final class LockClient: ClientConnectionOwner {
         sent.map { $0.time + Self.patience <= world.scheduler.now } ?? true
     }
 
-    private func nextCommand() -> Locks.Command {
+    private func wantsToRelease() -> Bool {
         switch claim {
-        case .none:
-            lock = random.pick(Self.locks)
-            return .acquire(lock)
-        case .open: return isRestless && random.chance(perMille: 100) ? .release(lock) : .acquire(lock)
-        case .held: return random.chance(perMille: 600) ? .release(lock) : .acquire(lock)
+        case .none: false
+        case .open: isRestless && random.chance(perMille: 100)
+        case .held: random.chance(perMille: 600)
         }
     }
 
-    private func send(
-        _ wanted: Locks.Command, in session: UInt64, to server: ServerUID, on node: Int
-    ) -> Sent {
+    private func send(releasing: Bool, in session: UInt64, to server: ServerUID, on node: Int) -> Sent {
+        let wanted: Locks.Command =
+            switch (releasing, ticket) {
+            case (false, 0): .acquire(lock)
+            case (true, 0): .release(lock)
+            case (false, _): .claim(lock, ticket: ticket, name: "client")
+            case (true, _): .withdraw(lock, ticket: ticket)
+            }
         lastNumber += 1
         serial += 1
         var sent = Sent(number: lastNumber, time: world.scheduler.now)
-        switch (wanted, claim) {
-        case (.acquire, .held): break
+        switch (releasing, claim) {
+        case (false, .held): break
         // Until there is a reply, nobody knows whether the session has the lock.
-        case (.release, .held(let token)):
+        case (true, .held(let token)):
             sent.token = token
             claim = .open
         default: claim = .open
@@ -215,14 +246,17 @@ final class LockClient: ClientConnectionOwner {
     }
 
     private func heard(_ response: ClientResponse, _ number: UInt64) {
-        if number == opening?.number {
+        if let sent = opening, number == sent.number {
             opening = nil
             guard case .sessionOpened(let opened) = response else { return }
             session = opened.id
+            lease = UInt64(opened.leaseMilliseconds) * 1_000_000
+            certainUntil = sent.time + lease / 5 * 4
             serial = 0
             keepAlive = nil
-        } else if number == keepAlive?.number, case .error(let error) = response, error.code == .sessionExpired {
-            loseSession()
+        } else if let sent = keepAlive, number == sent.number {
+            if response == .done { certainUntil = sent.time + lease / 5 * 4 }
+            if case .error(let error) = response, error.code == .sessionExpired { loseSession() }
         }
     }
 

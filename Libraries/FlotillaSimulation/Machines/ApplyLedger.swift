@@ -68,7 +68,10 @@ package final class ApplyLedger: @unchecked Sendable {
         var plain = MachineRegistry.shipped
         plain.register(AppendList.self, as: "list")
         plain.register(Withholder.self, as: Withholder.name)
-        let newest = ["list": highest, "queue": min(highest, Queue.versions.upperBound)]
+        let newest = [
+            "list": highest, "queue": min(highest, Queue.versions.upperBound),
+            "locks": min(highest, Locks.versions.upperBound),
+        ]
         var watched = MachineRegistry()
         for name in plain.names where name != absent {
             let versions = name == outgrown ? 1...1 : 0...(newest[name] ?? 0)
