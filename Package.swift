@@ -208,6 +208,9 @@ let examples: [Target] = [
 ]
 
 let testTargets: [Target] = [
+    tests(
+        "DocsTests",
+        ["FlotillaCoding", "FlotillaEmbedded", "FlotillaTesting", "Hall", hummingbird, lifecycle, logging, signals]),
     tests("HallTests", ["Hall", "FlotillaTesting", "FlotillaWire"]),
     tests("SeatsTests", ["Seats", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
     tests("BankTests", ["Accounts", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),

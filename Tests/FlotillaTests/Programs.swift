@@ -1,7 +1,7 @@
 // Only this: it is all that a newcomer has to import.
 import Flotilla
 
-/// The programs that a newcomer writes first. README.md and docs/ show parts of them, and `ops/check-docs` compares both.
+/// The programs that a newcomer writes first. The pages of docs/ show parts of them, and `ops/check-docs` compares both.
 enum Programs {
     struct User: Codable {
         var name: String
@@ -10,7 +10,7 @@ enum Programs {
     /// Connects to the nodes of `make cluster`, so no test runs it. `keys` does the same.
     static func greeting() async throws {
         let client = try await FlotillaClient.connect(to: "127.0.0.1:7401")
-        let kv = try await client.create("kv", machine: "kv", of: KeyValue.self)
+        let kv = try await client.create("kv", of: KeyValue.self)
         try await kv.put("greeting", "hello")
         print(try await kv.get("greeting")?.string ?? "nothing")
         await client.shutdown()
@@ -45,7 +45,7 @@ enum Programs {
 
     static func visits(of endpoint: String, print: (Int, Int) -> Void) async throws {
         let client = try await FlotillaClient.connect(to: endpoint)
-        let visits = try client.counter("visits")
+        let visits = try await client.create("visits", of: Counter.self)
         print(try await visits.add(1), try await visits.value())
         await client.shutdown()
     }

@@ -1,0 +1,32 @@
+import FlotillaEmbedded
+import ServiceLifecycle
+
+/// The worker of docs/embedding.md.
+struct Mailer: Service {
+    let store: StoreService
+
+    func run() async throws {
+        try await store.waitForLeader()
+        let mails = try await store.client.create("mails", of: Queue.self, lease: .seconds(10))
+        for try await mail in mails.jobs() {
+            print("sending \(mail.string)")
+            try await mail.settle()
+        }
+    }
+}
+
+/// The election of docs/embedding.md.
+struct Janitor: Service {
+    let store: StoreService
+
+    func run() async throws {
+        try await store.waitForLeader()
+        let locks = try await store.client.create("locks", of: Locks.self, lease: .seconds(5))
+        try await locks.lead("janitor") { _ in
+            while true {
+                print("cleaning up")
+                try await Task.sleep(for: .seconds(60))
+            }
+        }
+    }
+}
