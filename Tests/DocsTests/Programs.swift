@@ -158,7 +158,7 @@ enum Programs {
     static func audit(at own: String, among hosts: [String]) throws -> StoreService {
         let audit: MachineHandler = { call in
             var reader = WireReader(call.argument)
-            print("\(call.server.cluster) now shows", try String(from: &reader))
+            print("\(call.server) now shows", try String(from: &reader))
         }
         let store = try StoreService(at: own, among: hosts, in: "data", of: Banner.self, handlers: ["audit": audit])
         return store
