@@ -199,7 +199,10 @@ import Testing
         try await withNode("locks") { node, client in
             let other = try await anotherClient(of: node)
             await #expect(throws: LockLost.self) {
-                try await other.locks("locks").withLock("a") { _ in await other.shutdown() }
+                try await other.locks("locks").withLock("a") { _ in
+                    await other.shutdown()
+                    try await Task.sleep(for: .seconds(60))
+                }
             }
             try await client.locks("locks").withLock("b") { _ in }
             #expect(try await client.locks("locks").holder(of: "a") != nil)

@@ -36,6 +36,8 @@ struct Sample: Sendable, CustomTestStringConvertible {
         case .request(.startCluster(var request)) where request.mode != nil:
             request.mode = nil
             return [Sample(name, comment, .request(.startCluster(request)))]
+        case .request(.openSessionWithLease(let server, let home, let timeout, _)):
+            return [Sample(name, comment, .request(.openSession(server, home: home, timeoutMilliseconds: timeout)))]
         case .response(.clusterStarted(var started)) where !started.silent.isEmpty:
             started.silent = []
             return [Sample(name, comment, .response(.clusterStarted(started)))]

@@ -25,7 +25,11 @@ extension Kernel {
     /// raise it. If that goes beyond this code, the marks name another version than the cluster runs, and count as none.
     func isVersionKnown(to server: HostedServer) -> Bool {
         server.appliedTerm == server.core.term
-            || max(server.machineVersion, server.proposedVersion) >= server.machine.versions.upperBound
+            || max(server.machineVersion, server.proposedVersion) >= highestVersion(of: server)
+    }
+
+    private func highestVersion(of server: HostedServer) -> MachineVersion {
+        registry.versions(of: server.creation.machine)?.upperBound ?? 0
     }
 
     /// Why a leader does not append a command; `nil` if it can read it.
@@ -38,7 +42,7 @@ extension Kernel {
 
     /// The error for a command that the version of the cluster can't read.
     func unreadable(_ command: ByteBuffer, because reason: WireError?, by server: HostedServer) -> FlotillaError {
-        let highest = server.machine.versions.upperBound
+        let highest = highestVersion(of: server)
         guard server.machine.canRead(command, at: highest) else {
             let text = "the machine of \(server.creation.id) can't read this command"
             return FlotillaError(.malformed, reason.map { "\(text): \($0.message)" } ?? text)
@@ -70,9 +74,10 @@ extension Kernel {
 
     /// The positions of those commands that the machine traps on when it reads them.
     func trapping(commands: [ByteBuffer], at version: MachineVersion, of server: HostedServer) -> [Int] {
-        trapping(among: commands, of: server) { machine, command in
+        let highest = highestVersion(of: server)
+        return trapping(among: commands, of: server) { machine, command in
             if command.withUnsafeReadableBytes(machine.recognizes) || machine.canRead(command, at: version) { return }
-            _ = machine.canRead(command, at: machine.versions.upperBound)
+            _ = machine.canRead(command, at: highest)
         }
     }
 

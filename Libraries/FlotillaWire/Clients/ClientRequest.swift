@@ -220,7 +220,7 @@ public enum ClientRequest: Equatable, Sendable {
             let server: ServerUID = try reader.identifier()
             let home = try reader.optionalNodeName()
             let timeout: UInt32 = try reader.integer()
-            let lease: UInt32 = reader.remaining >= 4 ? try reader.integer() : 0
+            let lease: UInt32 = reader.remaining > 0 ? try reader.integer() : 0
             guard lease > 0 else { return .openSession(server, home: home, timeoutMilliseconds: timeout) }
             return .openSessionWithLease(server, home: home, timeoutMilliseconds: timeout, leaseMilliseconds: lease)
         case .auxCommand:

@@ -30,11 +30,14 @@ import Testing
         return (rig, session, client, server)
     }
 
-    /// The same, after the server has answered the client's keep-alive with `done` and then applied its log.
+    /// The same, after the server has got the client's keep-alive and then applied its log. It answers only then: the log
+    /// might have ended the session.
     private func heardEarly() throws -> Rig {
         let (rig, session, client, server) = try restarted()
-        #expect(client.response(client.ask(.keepSessions(server.uid, [session]))) == .done)
+        let asked = client.ask(.keepSessions(server.uid, [session]))
+        #expect(client.response(asked) == nil)
         replayLog(of: server, in: rig.fleet)
+        #expect(client.response(asked) == .done)
         #expect(server.machine.sessions.contains(session))
         return (rig, session, client, server)
     }
@@ -68,9 +71,10 @@ import Testing
 
     @Test func `a client that was heard early learns that the server leads no more`() throws {
         let (rig, session, client, server) = try restarted()
-        #expect(client.response(client.ask(.keepSessions(server.uid, [session]))) == .done)
+        let asked = client.ask(.keepSessions(server.uid, [session]))
         #expect(rig.fleet[1].kernel.stopServer(of: try ClusterName("c")) == nil)
         rig.fleet.settle()
+        #expect(client.response(asked)?.failure != nil)
         #expect(client.events[SessionID(session)] == [.deposed])
     }
 

@@ -32,7 +32,7 @@ import Testing
     /// The leader learns of the session, and applies the first commands after the restart, in the same turn.
     @Test func `a client that was heard during the restore misses no messages without being told`() async throws {
         let (files, server, session, client) = try await restarted()
-        #expect(client.response(client.ask(.keepSessions(server.uid, [session]))) == .done)
+        let asked = client.ask(.keepSessions(server.uid, [session]))
         // Together they are longer than what waits for a session whose client is not connected.
         var command = ByteBuffer()
         Text("send \(String(repeating: "x", count: 200))").encode(into: &command)
@@ -40,8 +40,9 @@ import Testing
             let place = CommandPrefix.Session(id: session, serial: serial, lowestOpenSerial: serial)
             client.submit([command], prefix: CommandPrefix(session: place), to: server.uid)
         }
-        #expect(!server.hasMachine)
+        #expect(!server.hasMachine && client.response(asked) == nil)
         await files.run(milliseconds: 3_000)
+        #expect(client.response(asked) == .done)
         #expect(server.hasMachine && server.applied == server.core.lastIndex)
         let events = client.events[SessionID(session)] ?? []
         #expect(
