@@ -83,6 +83,7 @@ struct Sample: Sendable, CustomTestStringConvertible {
     var isWhole: Bool {
         switch message {
         case .peer(.ping(let ping)), .peer(.pong(let ping)): ping.program != nil
+        case .request(.openSession): false
         default: true
         }
     }
