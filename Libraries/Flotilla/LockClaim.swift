@@ -103,9 +103,12 @@ struct LockClaim: Sendable {
     /// - Parameter mayBeClaimed: becomes whether the cluster may have the claim.
     private func awaitGrant(_ mayBeClaimed: inout Bool) async throws -> HeldLock {
         var standing: Standing
+        let session = await locks.sessionLife()?.session
         do { standing = try await ask() } catch {
             mayBeClaimed = ((error as? FlotillaError)?.fate ?? .notApplied) != .notApplied
-            throw error
+            // If the session has ended meanwhile, so has the claim, and the cluster has just been heard.
+            guard mayBeClaimed, session != nil, await locks.sessionLife()?.session != session else { throw error }
+            standing = try await askAgain()
         }
         mayBeClaimed = true
         if ticket != 0 { desk.noteInLine(lock, number) }

@@ -54,6 +54,7 @@ extension Kernel {
         rejectAbandonedReplies(of: server)
         // A machine that has just failed will not send its late replies.
         if let failure = server.failure { rejectLateReplies(of: server, refusalOfPending(by: server, failure)) }
+        if server.isVersionUndecided { raiseVersion(of: server) }
         notifySessionMonitors(of: server)
         releaseMemory(of: server)
         if isCompared, server.failure == nil { compare(server) }

@@ -31,7 +31,9 @@ extension Kernel {
     }
 
     func appendNoop(at index: LogIndex, for server: HostedServer) {
-        appendNoop(naming: versionToRun(server), at: index, for: server)
+        let hasReadLog = server.failure == nil && server.hasMachine && server.applied == index.previous
+        appendNoop(naming: hasReadLog ? versionToRun(server) : server.machineVersion, at: index, for: server)
+        server.isVersionUndecided = !hasReadLog
     }
 
     func appendNoop(naming version: MachineVersion, at index: LogIndex, for server: HostedServer) {

@@ -54,12 +54,16 @@ extension Kernel {
     }
 
     /// Has the cluster run a higher version as soon as it may, so that a rolling upgrade needs no election at its end.
+    ///
+    /// A higher version ends the way back to the earlier code. So the leader's code must have applied the log first.
     func raiseVersion(of server: HostedServer) {
         guard server.core.role == .leader, server.core.readyToServe, server.core.transferTarget == nil,
-            server.core.endIndex == nil, !server.core.isRetiring, server.applied >= server.versionProposedAt
+            server.core.endIndex == nil, !server.core.isRetiring, server.applied >= server.versionProposedAt,
+            server.failure == nil, server.appliedTerm == server.core.term
         else { return }
         // Thousands of clusters are asked each second, and the answer hardly ever changes.
-        guard server.versionNewsSeen != versionNews else { return }
+        guard server.versionNewsSeen != versionNews || server.isVersionUndecided else { return }
+        server.isVersionUndecided = false
         let version = versionToRun(server)
         guard version > server.machineVersion else {
             server.versionNewsSeen = versionNews

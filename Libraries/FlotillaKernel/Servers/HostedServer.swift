@@ -65,6 +65,8 @@ package final class HostedServer {
     var versionProposedAt: LogIndex = .zero
     /// The version that this leader has last named in an entry.
     var proposedVersion: MachineVersion = 0
+    /// Whether this leader was elected before it had applied its log, and has not looked for a higher version yet.
+    var isVersionUndecided = false
     /// Whether the machine is the application's own, which may trap.
     var mayTrap = false
     /// The kernel's `versionNews` when this leader last found no higher version that all members can run.

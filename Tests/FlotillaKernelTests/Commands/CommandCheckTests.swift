@@ -23,6 +23,12 @@ private enum Forgetful: Code {
     static func knows(_ amount: Int64, at version: MachineVersion) -> Bool { amount > 0 && amount != 7 }
 }
 
+/// Has lost the command 7, and has a new version.
+private enum ForgetfulLater: Code {
+    static let versions: ClosedRange<MachineVersion> = 0...1
+    static func knows(_ amount: Int64, at version: MachineVersion) -> Bool { Forgetful.knows(amount, at: version) }
+}
+
 /// Drops the command 7 with version 1, as code may.
 private enum Later: Code {
     static let versions: ClosedRange<MachineVersion> = 0...1
@@ -99,6 +105,18 @@ private struct Till<Release: Code>: StateMachine {
         let last = try fleet.servingLeader().server.applied
         #expect(fleet.run { fleet.server("c", on: node)?.applied ?? .zero >= last })
         #expect(fleet.server("c", on: node)?.failure == nil)
+    }
+
+    @Test func `code that has halted every member does not raise the version, so the earlier code still works`() throws
+    {
+        try fleet.start("c", machine: "till", on: [1, 2, 3])
+        #expect(try fleet.add(7, at: fleet.servingLeader().node) == 7)
+        for number in 1...3 { try restart(number, with: Till<ForgetfulLater>.registry) }
+        fleet.run(milliseconds: 20_000)
+        #expect((1...3).allSatisfy { fleet.server("c", on: $0)?.failure != nil })
+        for number in 1...3 { try restart(number, with: Till<Original>.registry) }
+        fleet.run(milliseconds: 5_000)
+        #expect(try fleet.add(1, at: fleet.servingLeader().node) == 8)
     }
 
     @Test func `without the format level, such a command is skipped, logged and counted`() throws {
