@@ -82,6 +82,9 @@ import Testing
             }
             #expect(after["flotilla_up{node=\"n1\"}"] == 1 && after["flotilla_servers{node=\"n2\"}"] == nil)
             #expect(try await stage.get("/fleet.json").output.contains("\"isUp\":false"))
+            _ = try await eventually("its member is named") {
+                try await stage.get("/fleet.json").output.contains(#""missingNodes":["n2"]"#) ? true : nil
+            }
         }
     }
 

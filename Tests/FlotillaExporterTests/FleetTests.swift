@@ -206,6 +206,13 @@ private enum Sample {
         #expect(short.clusters.count == 1 && short.matching == 2)
     }
 
+    @Test func `a member that no node shows is counted, and named where its node is known`() throws {
+        var fleet = try Sample.fleet()
+        fleet.memberNodes = [try ClusterName("a"): ["n1", "n2", "n3"]]
+        let clusters = FleetView(fleet).clusters
+        #expect(clusters.map(\.missingCount) == [1, 1] && clusters.map(\.missingNodes) == [["n3"], []])
+    }
+
     @Test func `a peer that came back empty is named while members are missing`() throws {
         func problems(missing: UInt64) throws -> [String] {
             let peer = NodeOverview.Peer(

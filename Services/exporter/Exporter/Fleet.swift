@@ -23,6 +23,8 @@ struct Fleet: Sendable {
     /// When they were asked, and how long that took.
     var time = Date.now
     var seconds = 0.0
+    /// The nodes of each cluster's members. They are asked for only while members are missing.
+    var memberNodes: [ClusterName: [String]] = [:]
 }
 
 /// A cluster, as its members on the nodes that answer show it.
@@ -40,12 +42,18 @@ struct FleetCluster: Sendable {
     /// Who leads, by the member of the highest term that knows.
     var leader: String?
     var servers: [Server]
+    /// The nodes of members that no node shows, as far as they are known.
+    var missingNodes: [String]
+
+    /// How many of its members no node shows.
+    var missingCount: Int {
+        max(0, Int(clamping: servers.compactMap { $0.server["members"] }.max() ?? 0) - servers.count)
+    }
 
     /// Whether something of it is not as it should be.
     var hasTrouble: Bool {
         leader == nil || servers.contains { $0.server.state == "halted" || $0.server.state == "lost" }
-            || servers.contains { $0.server["members_differ"] == 1 }
-            || servers.count < (servers.compactMap { $0.server["members"] }.max() ?? 0)
+            || servers.contains { $0.server["members_differ"] == 1 } || missingCount > 0
     }
 }
 
@@ -68,13 +76,17 @@ extension Fleet {
                 servers[server.cluster, default: []].append(FleetCluster.Server(node: node.name, server: server))
             }
         }
-        return servers.sorted { $0.key < $1.key }.map { FleetCluster(name: $0.key.description, members: $0.value) }
+        return servers.sorted { $0.key < $1.key }.map { name, members in
+            FleetCluster(name: name.description, members: members, nodes: memberNodes[name] ?? [])
+        }
     }
 }
 
 extension FleetCluster {
-    init(name: String, members: [Server]) {
+    /// - Parameter nodes: where it has members, if that is known.
+    init(name: String, members: [Server], nodes: [String]) {
         self.name = name
+        missingNodes = nodes.filter { node in !members.contains { $0.node == node } }
         machine = members[0].server.machine
         let knowing = members.filter { $0.server.leader != nil }
         let latest = knowing.max { ($0.server["term"] ?? 0) < ($1.server["term"] ?? 0) }
@@ -99,7 +111,8 @@ extension NodeOverview.Server {
     /// What only grows while it runs, by name. A state machine may give its values names that the node has too: those of
     /// the node come first, and count.
     var counts: [String: UInt64] {
-        Dictionary(values.lazy.filter { $0.name.hasSuffix("_total") }.map { ($0.name, $0.value) }) { first, _ in first }
+        Dictionary(values.lazy.filter { $0.name.hasSuffix("_total") }.map { ($0.name, $0.value) }) { first, _ in first
+        }
     }
 }
 

@@ -131,6 +131,9 @@ enum FleetPage {
               if (m.note) span.title = m.note;
               members.append(span);
             }
+            for (const node of cluster.missingNodes) members.append(make("span", node + " missing", "member bad"));
+            const unnamed = cluster.missingCount - cluster.missingNodes.length;
+            if (unnamed > 0) members.append(make("span", unnamed + " missing", "member bad"));
             if (!cluster.leader) members.append(make("span", "no leader", "member bad"));
             const then = before && before.clusters.find(c => c.name === cluster.name);
             row.append(make("td", cluster.name, cluster.hasTrouble ? "bad" : ""), make("td", cluster.machine), members,

@@ -41,6 +41,9 @@ struct FleetView: Encodable {
         var hasTrouble: Bool
         var commands: UInt64
         var members: [Member]
+        /// How many members no node shows, and their nodes as far as they are known.
+        var missingCount: Int
+        var missingNodes: [String]
     }
 
     /// When the nodes were asked, in milliseconds since 1970.
@@ -129,6 +132,6 @@ extension FleetView.Cluster {
                     node: member.node, state: member.server.state, lag: member.lag,
                     applied: member.server["applied_index"] ?? 0,
                     note: member.server.note.isEmpty ? nil : member.server.note)
-            })
+            }, missingCount: cluster.missingCount, missingNodes: cluster.missingNodes)
     }
 }

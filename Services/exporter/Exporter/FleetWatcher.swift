@@ -62,6 +62,8 @@ actor FleetWatcher {
 
     private func look() async -> Fleet {
         let began = ContinuousClock.now
+        // At the same time, so that a node which does not answer is waited for only once.
+        async let memberNodes = memberNodesIfSomeAreMissing()
         var nodes: [Fleet.Node] = []
         // What one round learns, the next asks: two rounds find every node that a node knows.
         var asked: Set<NodeAddress> = []
@@ -79,8 +81,16 @@ actor FleetWatcher {
             return node
         }
         ledger.keep(Set(all.map(\.name)))
-        return Fleet(
-            nodes: all, time: .now, seconds: (ContinuousClock.now - began) / .seconds(1))
+        let members = await memberNodes
+        return Fleet(nodes: all, time: .now, seconds: (ContinuousClock.now - began) / .seconds(1), memberNodes: members)
+    }
+
+    /// Overviews only count the members of a cluster. If some were missing last time, this asks where they belong.
+    private func memberNodesIfSomeAreMissing() async -> [ClusterName: [String]] {
+        guard let client, latest?.fleet.clusters.contains(where: { $0.missingCount > 0 }) == true else { return [:] }
+        // Without an answer the page shows only how many are missing.
+        let clusters = (try? await client.clusters(timeout: timeout)) ?? []
+        return Dictionary(clusters.map { ($0.name, $0.members.map(\.node.description)) }, uniquingKeysWith: +)
     }
 
     private func ask(_ addresses: [NodeAddress]) async -> [Fleet.Node] {

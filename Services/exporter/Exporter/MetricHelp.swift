@@ -55,6 +55,7 @@ enum MetricHelp {
         "appends_received_total": "Messages with entries that have come from leaders.",
         "entries_received_total": "Entries that have come from leaders.",
         "entries_applied_total": "Entries that were applied.",
+        "skipped_commands_total": "Commands in the log that a member could not read, and has skipped.",
         "elections_total": "Elections that were begun.",
         "pre_votes_total": "Elections that were considered.",
         "leader_changes_total": "How often a leader became known.",
