@@ -34,6 +34,21 @@ struct AdviceTests {
         #expect(ControlFailure(FlotillaError(.unreachable, "no node answers")).advice == nil)
     }
 
+    @Test("A command that fails on the default cluster says how to name another")
+    func defaultCluster() async throws {
+        try await PretendedFleet.with(1, ["store": [1]]) { fleet in
+            let unknown = await fleet.run("get", "a")
+            #expect(unknown.exitCode == 1 && unknown.errors.hasPrefix("flotilla: unknown_cluster"), "\(unknown)")
+            #expect(
+                unknown.errors.hasSuffix("Without --cluster the cluster is kv. These run the machine 'kv': store\n"))
+            #expect(await !fleet.run("get", "a", "--cluster", "kv").errors.contains("Without --cluster"))
+        }
+        try await PretendedFleet.with(1, ["kv": [1]]) { fleet in
+            let other = await fleet.run("queue", "status")
+            #expect(other.exitCode == 1 && other.errors.hasSuffix("cluster start NAME --machine queue\n"), "\(other)")
+        }
+    }
+
     @Test("A command that has done a part of its work keeps the advice")
     func partlyDone() {
         let failure = ControlFailure(FlotillaError(.noLeader, "nobody leads")).following("kv@n2 was added")

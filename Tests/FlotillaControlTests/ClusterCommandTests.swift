@@ -147,6 +147,7 @@ struct ClusterCommandTests {
             #expect(await flotilla("snapshot", "kv", "--node", "n1", "--endpoints", endpoint).exitCode == 0)
             let asked = node.received.filter { if case .request(.takeSnapshot) = $0 { true } else { false } }
             #expect(asked.count == 2)
+            #expect(await flotilla("snapshot", "--cluster", "kv", "--endpoints", endpoint).output == "ok\n")
             let other = await flotilla("snapshot", "kv", "--node", "n9", "--endpoints", endpoint)
             #expect(other.exitCode == 1 && other.errors.contains("unknown_member"))
         }

@@ -32,6 +32,22 @@ import Testing
             fleet.change("kv") { $0.missing = [] }
             let result = await ran
             #expect(result.exitCode == 0, "\(result)")
+            #expect(result.errors == "flotilla: waiting for kv: 2 of 3 voters are needed; kv@n3 is down or missing\n")
+        }
+    }
+
+    @Test func `a node can be named by its address, also while it is down`() async throws {
+        try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
+            let addresses = fleet.nodes.map(\.address.description)
+            #expect(await fleet.run("node", "can-stop", addresses[1]).output == "n2 may stop\n")
+            #expect(await fleet.run("transfer-leadership", addresses[1]).output == "kv@n2\n")
+            let started = await fleet.run("cluster", "start", "b", "--members", "n1,\(addresses[2])")
+            #expect(started.output.hasPrefix("started b@n1 b@n3,"), "\(started)")
+            #expect(await fleet.run("cluster", "start", "c", "--members", "n1,\(addresses[0])").exitCode == 2)
+            await fleet.stop(3)
+            #expect(await fleet.run("node", "status", addresses[2]).output.hasPrefix("n3\tdown"))
+            #expect(await fleet.run("member", "remove", "kv@\(addresses[2])").exitCode == 0)
+            #expect(fleet.members == ["kv": "n1 n2*"])
         }
     }
 

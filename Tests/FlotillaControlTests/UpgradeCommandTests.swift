@@ -75,6 +75,8 @@ struct UpgradeCommandTests {
         }
         try await withNode(Self.script) { endpoint, node in
             let endpoints = "\(endpoint),\(old.address)"
+            let status = await flotilla("upgrade", "status", "--endpoints", endpoints)
+            #expect(status.output.hasSuffix("outdated: node n2 runs the first release\n"), "\(status)")
             let refused = await flotilla("upgrade", "finish", "--endpoints", endpoints)
             #expect(refused.exitCode == 1 && refused.errors.contains("node n2 runs the first release"), "\(refused)")
             #expect(approved(by: node).isEmpty)

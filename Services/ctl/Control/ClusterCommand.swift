@@ -45,9 +45,11 @@ struct ClusterCommand: ParsableCommand {
             }
         }
 
-        private func start(_ name: ClusterName, _ client: FlotillaClient) async throws -> ClusterStarted {
+        private func start(
+            _ name: ClusterName, on nodes: [NodeName]?, _ client: FlotillaClient
+        ) async throws -> ClusterStarted {
             let settings = try kind.configuration()
-            guard let nodes = try GlobalOptions.nodes(members, of: "--members") else {
+            guard let nodes else {
                 return try await client.startCluster(name, machine: kind.machine, settings: settings, size: size ?? 3)
             }
             return try await client.startCluster(name, machine: kind.machine, settings: settings, nodes: nodes)
@@ -55,8 +57,9 @@ struct ClusterCommand: ParsableCommand {
 
         func execute(_ context: ControlContext) async throws {
             let name = try ClusterName(name)
-            if let count { return try await start(count, context) }
-            let started = try await global.withClient(context) { try await start(name, $0) }
+            let nodes = try await global.nodes(members, of: "--members", context)
+            if let count { return try await start(count, on: nodes, context) }
+            let started = try await global.withClient(context) { try await start(name, on: nodes, $0) }
             if global.output == .json {
                 try context.json(StartedView(started))
             } else {
@@ -66,7 +69,7 @@ struct ClusterCommand: ParsableCommand {
             noteMissing([started], context)
         }
 
-        private func start(_ count: Int, _ context: ControlContext) async throws {
+        private func start(_ count: Int, on nodes: [NodeName]?, _ context: ControlContext) async throws {
             let names = try GlobalOptions.names(name, count: count)
             let addresses = try await endpointsUp(context)
             let shares = addresses.indices.map { first in
@@ -78,7 +81,7 @@ struct ClusterCommand: ParsableCommand {
                 started = try await inParallel(shares) { address, share in
                     try await global.withClient(context, at: [address]) { client in
                         try await inParallel(share) { name in
-                            let started = try await start(name, client)
+                            let started = try await start(name, on: nodes, client)
                             done.withLock { $0 += 1 }
                             return started
                         }
@@ -191,7 +194,7 @@ struct TransferLeadershipCommand: ControlCommand {
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
-        let name = try NodeName(node)
+        let name = try await global.node(node, context)
         let leader = try await global.withClient(context) { client in
             let cluster = client.cluster(try global.clusterName(), of: Counter.self)
             try await cluster.transferLeadership(to: name)
@@ -213,7 +216,7 @@ struct TriggerElectionCommand: ControlCommand {
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
-        let name = try NodeName(node)
+        let name = try await global.node(node, context)
         try await global.withClient(context) { client in
             try await client.cluster(global.clusterName(), of: Counter.self).triggerElection(on: name)
         }
@@ -229,12 +232,13 @@ struct SnapshotCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "snapshot", abstract: "Has a member of a cluster take a snapshot now.")
 
-    @Argument(help: "The cluster.") var name: String
+    @Argument(help: "The cluster; that of --cluster by default.") var name: String?
     @Option(help: "The node whose member is to take it; the leader's by default.") var node: String?
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
-        let (cluster, node) = (try ClusterName(name), try node.map { try NodeName($0) })
+        let cluster = try ClusterName(name ?? global.cluster)
+        let node = try await global.node(ifGiven: node, context)
         try await global.withClient(context, about: name) { client in
             try await client.cluster(cluster, of: Counter.self).takeSnapshot(on: node)
         }

@@ -33,8 +33,10 @@ struct GlobalOptions: ParsableArguments {
     @Option(help: ArgumentHelp("How results are written: text or json.", valueName: "format"))
     var output: OutputFormat = .text
 
-    @Option(help: ArgumentHelp("The cluster; kv by default, for every machine.", valueName: "name"))
-    var cluster = "kv"
+    @Option(
+        name: .customLong("cluster"),
+        help: ArgumentHelp("The cluster; kv by default, for every machine.", valueName: "name"))
+    var givenCluster: String?
 
     @Option(
         name: .customLong("id"),
@@ -50,6 +52,9 @@ struct GlobalOptions: ParsableArguments {
         if let endpoints { _ = try Self.addresses(endpoints) }
         if let givenID, id == nil { throw ValidationError("--id \(givenID): 32 hexadecimal digits are needed") }
     }
+
+    /// The name of the cluster that is meant.
+    var cluster: String { givenCluster ?? "kv" }
 
     /// The identity of the cluster that is meant; `nil` if its name is enough.
     var id: ClusterID? { givenID.flatMap { ClusterID($0) } }
@@ -167,13 +172,32 @@ struct GlobalOptions: ParsableArguments {
         named name: ClusterName? = nil
     ) async throws -> ClusterClient<Machine> {
         let cluster = client.cluster(try name ?? clusterName(), of: type)
-        let located = try await cluster.location()
-        guard located.machine == machine else {
-            throw ControlFailure(
+        var failure: ControlFailure
+        do {
+            let located = try await cluster.location()
+            if located.machine == machine { return cluster }
+            failure = ControlFailure(
                 ControlFailure.refused,
                 "cluster '\(cluster.name)' runs the machine '\(located.machine)'; this command needs '\(machine)'")
+        } catch let error as FlotillaError where error.code == .unknownCluster && name == nil {
+            failure = ControlFailure(await client.doubting(error, about: cluster.name))
         }
-        return cluster
+        if name == nil { failure.advice = await adviceOnDefaultCluster(client, needing: machine) }
+        throw failure
+    }
+
+    /// What to do if the cluster does not exist or has another state machine; `nil` if `--cluster` has named it.
+    func adviceOnDefaultCluster(_ client: FlotillaClient, needing machine: String) async -> String? {
+        guard givenCluster == nil else { return nil }
+        let advice = "Without --cluster the cluster is \(cluster)."
+        // The command has failed already, so the list is worth only a short wait.
+        let clusters = (try? await client.clusters(timeout: .seconds(1))) ?? []
+        let fitting = clusters.filter { $0.machine == machine }.map(\.name.description)
+        guard !fitting.isEmpty else {
+            return "\(advice) To start one: flotilla cluster start NAME --machine \(machine)"
+        }
+        let list = fitting.prefix(10).joined(separator: " ") + (fitting.count > 10 ? " …" : "")
+        return "\(advice) These run the machine '\(machine)': \(list)"
     }
 }
 

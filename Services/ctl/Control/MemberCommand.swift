@@ -56,7 +56,7 @@ struct MemberCommand: ParsableCommand {
         private var role: MemberRole { nonVoter ? .nonVoter : voter ? .voter : .promotable(target: .zero) }
 
         func execute(_ context: ControlContext) async throws {
-            let server = try ServerID(member)
+            let server = try await global.server(member, context)
             let changed = try await global.withClient(context, about: server.name) { client in
                 let cluster = client.cluster(try ClusterName(server.name), of: Counter.self)
                 let changed = try await cluster.addMember(on: server.node, role: role, waiting: !noWait)
@@ -95,7 +95,7 @@ struct MemberCommand: ParsableCommand {
         }
 
         func execute(_ context: ControlContext) async throws {
-            let server = try ServerID(member)
+            let server = try await global.server(member, context)
             let changed = try await global.withClient(context, about: server.name) { client -> MemberChanged? in
                 if stop { return try await client.leaveAndStop(server) }
                 if delete { return try await client.leaveAndDelete(server) }

@@ -12,7 +12,7 @@ extension NodeCommand {
                 nodes are empty too. The command waits for the node for as long as --timeout says, for five seconds by default.
                 """)
 
-        @Argument(help: ArgumentHelp("The node.", valueName: "n1")) var node: String
+        @Argument(help: ArgumentHelp("The node, by its name or its address.", valueName: "n1")) var node: String
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
@@ -20,7 +20,7 @@ extension NodeCommand {
         }
 
         func execute(_ context: ControlContext) async throws {
-            let name = try NodeName(node)
+            let name = try await global.node(node, context)
             let silent = try await global.withClient(context) { try await rebuild(name, $0) }
             guard silent.isEmpty else {
                 let nodes = silent.map(\.description).joined(separator: "; ")

@@ -12,7 +12,7 @@ struct NodeCommand: ParsableCommand {
 
     /// The node that a command is about.
     struct Target: ParsableArguments {
-        @Argument(help: ArgumentHelp("The node.", valueName: "n1")) var node: String
+        @Argument(help: ArgumentHelp("The node, by its name or its address.", valueName: "n1")) var node: String
 
         func validate() throws {
             do { _ = try NodeName(node) } catch { throw ValidationError("\(error)") }
@@ -29,7 +29,7 @@ struct NodeCommand: ParsableCommand {
                 Remove the node from the settings of the others too, where they name it.
                 """)
 
-        @Argument(help: ArgumentHelp("The node.", valueName: "n1")) var node: String
+        @Argument(help: ArgumentHelp("The node, by its name or its address.", valueName: "n1")) var node: String
         @Flag(
             help:
                 "Forget it although it has not shown that it is empty. Clusters that no answering node has lose their member there."
@@ -42,7 +42,7 @@ struct NodeCommand: ParsableCommand {
         }
 
         func execute(_ context: ControlContext) async throws {
-            let name = try NodeName(node)
+            let name = try await global.node(node, context)
             let silent = try await global.withClient(context) { try await $0.forgetNode(name, isForced: force) }
             guard silent.isEmpty else {
                 let nodes = silent.map(\.description).joined(separator: "; ")

@@ -10,7 +10,7 @@ struct OverviewCommand: ControlCommand {
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
-        let name = try node.map { try NodeName($0) }
+        let name = try await global.node(ifGiven: node, context)
         let overview = try await global.withClient(context) { try await $0.overview(of: name) }
         if global.output == .json {
             try context.json(OverviewView(overview))

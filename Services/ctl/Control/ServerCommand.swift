@@ -69,7 +69,7 @@ struct ServerCommand: ParsableCommand {
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
-            let server = try ServerID(target.server)
+            let server = try await global.server(target.server, context)
             let (before, after) = try await global.withClient(context, about: server.name) { client in
                 let before = try await client.servers(named: server)
                 if global.id != nil, before == nil {
@@ -102,7 +102,7 @@ private protocol ServerAction: ControlCommand {
 
 extension ServerAction {
     func execute(_ context: ControlContext) async throws {
-        let server = try ServerID(target.server)
+        let server = try await global.server(target.server, context)
         try await global.withClient(context, about: server.name) { try await act(on: server, $0) }
         try context.show(word, server, as: global.output)
     }

@@ -25,7 +25,7 @@ struct ShrinkCommand: ControlCommand {
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
-        let server = try ServerID(target.server)
+        let server = try await global.server(target.server, context)
         try await global.withClient(context) { client in
             guard !yes || !force else { return try await client.shrinkCluster(to: server) }
             let survivors = try await survivors(server, client)

@@ -13,7 +13,7 @@ struct UpgradeCommand: ParsableCommand {
 
     struct Status: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Shows what the nodes can run, what is approved, and which clusters run less.",
+            abstract: "Shows what the nodes can run, what is approved, and which nodes and clusters are behind.",
             discussion: "Exits with 5 when a node did not answer.")
 
         @OptionGroup var global: GlobalOptions
@@ -42,7 +42,7 @@ struct UpgradeCommand: ParsableCommand {
                 "machine \(machine.name): \(runners) can run version \(machine.highest), "
                     + "\(machine.approved) is approved, \(below(machine.clustersBelow))"
             }
-            return nodes + machines
+            return nodes + machines + status.outdated.map { "outdated: \($0)" }
         }
 
         /// So many clusters are named.

@@ -20,10 +20,10 @@ extension NodeCommand {
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
-            let name = try NodeName(target.node)
+            let name = try await global.node(target.node, context)
             let check = try await global.withClient(context) { client in
                 let patience = wait ? global.givenDuration ?? .seconds(600) : .zero
-                return try await self.check(name, client, until: .now + patience)
+                return try await self.check(name, client, until: .now + patience, context)
             }
             let obstacles = hindering(check)
             if global.output == .json {
@@ -44,17 +44,24 @@ extension NodeCommand {
             check.obstacles.filter { !ignoreSmall || !$0.isSmall }
         }
 
-        /// Asks again and again while waiting can help.
+        /// Asks again and again while waiting can help, and says what it waits for.
         private func check(
-            _ name: NodeName, _ client: FlotillaClient, until end: ContinuousClock.Instant
+            _ name: NodeName, _ client: FlotillaClient, until end: ContinuousClock.Instant, _ context: ControlContext
         ) async throws -> StopCheck {
             var earlier = try await client.fleetState()
+            var told = (text: "", next: ContinuousClock.now)
             while true {
                 let state = try await client.fleetState()
                 let node = try state.answer(of: name)
                 let check = StopCheck(node, in: state, after: earlier)
                 let hindering = hindering(check)
                 if hindering.isEmpty || hindering.contains(where: \.isSmall) || .now >= end { return check }
+                let others = hindering.count > 1 ? " (and for \((hindering.count - 1).counted("other cluster")))" : ""
+                let text = "flotilla: waiting for \(hindering[0])\(others)"
+                if text != told.text, .now >= told.next {
+                    context.errors.line(text)
+                    told = (text, .now + .seconds(5))
+                }
                 earlier = state
                 try await Task.sleep(for: .milliseconds(500))
             }

@@ -34,8 +34,8 @@ extension NodeCommand {
         }
 
         func execute(_ context: ControlContext) async throws {
-            let name = try NodeName(target.node)
-            let targets = try GlobalOptions.nodes(to, of: "--to")
+            let name = try await global.node(target.node, context)
+            let targets = try await global.nodes(to, of: "--to", context)
             try await global.withClient(context, forMembersOn: name) { client in
                 let state = try await client.fleetState()
                 if !state.knows(name) { _ = try state.answer(of: name) }
@@ -162,20 +162,5 @@ extension NodeCommand {
 enum MovePace {
     static func check(_ parallel: Int) throws {
         guard (1...64).contains(parallel) else { throw ValidationError("--parallel \(parallel): 1 to 64") }
-    }
-}
-
-extension GlobalOptions {
-    /// Reads a list of nodes.
-    static func nodes(_ text: String?, of option: String) throws -> [NodeName]? {
-        guard let text else { return nil }
-        let nodes: [NodeName]
-        do { nodes = try text.split(separator: ",").map { try NodeName(String($0)) } } catch {
-            throw ValidationError("\(option): \(error)")
-        }
-        guard !nodes.isEmpty, Set(nodes).count == nodes.count else {
-            throw ValidationError("\(option) '\(text)' names no node or the same one twice")
-        }
-        return nodes
     }
 }

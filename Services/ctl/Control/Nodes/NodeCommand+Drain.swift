@@ -17,7 +17,7 @@ extension NodeCommand {
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
-            let name = try NodeName(target.node)
+            let name = try await global.node(target.node, context)
             let (moved, left) = try await global.withClient(context, forMembersOn: name) { try await drain(name, $0) }
             if global.output == .json {
                 try context.json(DrainView(node: name.description, moved: moved, left: left.map(LeftView.init)))
@@ -72,7 +72,7 @@ extension NodeCommand {
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
-            let name = try NodeName(target.node)
+            let name = try await global.node(target.node, context)
             let transfers = try await global.withClient(context, forMembersOn: name) { client in
                 var state = try await client.fleetState(awaiting: name, for: global.duration)
                 if try state.answer(of: name).willingness == .drained {

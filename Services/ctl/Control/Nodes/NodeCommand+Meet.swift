@@ -27,7 +27,7 @@ extension NodeCommand {
         }
 
         func execute(_ context: ControlContext) async throws {
-            let (name, other) = (try NodeName(target.node), try otherNode())
+            let (name, other) = (try await global.node(target.node, context), try otherNode())
             try await global.withClient(context) { try await $0.introduce(name, to: other.name, at: other.address) }
             if global.output == .json {
                 try context.json(["connected": [name.description, other.name.description]])

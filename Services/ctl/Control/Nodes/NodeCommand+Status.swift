@@ -20,7 +20,7 @@ extension NodeCommand {
         }
 
         func execute(_ context: ControlContext) async throws {
-            let name = try node.map { try NodeName($0) }
+            let name = try await global.node(ifGiven: node, context)
             let state = try await global.withClient(context) { try await $0.fleetState() }
             if let name, !state.knows(name) { _ = try state.answer(of: name) }
             for node in state.silent where node.name == nil { context.errors.line("flotilla: \(node)") }

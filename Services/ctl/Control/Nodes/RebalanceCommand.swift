@@ -28,7 +28,7 @@ struct RebalanceCommand: ControlCommand {
     }
 
     func execute(_ context: ControlContext) async throws {
-        let nodes = try GlobalOptions.nodes(nodes, of: "--nodes")
+        let nodes = try await global.nodes(nodes, of: "--nodes", context)
         let (members, leaders) = try await global.withClient(context) { client in
             var state = try await client.fleetState()
             try state.checkTargets(nodes)

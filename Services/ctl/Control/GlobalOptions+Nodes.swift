@@ -1,0 +1,75 @@
+import ArgumentParser
+import FlotillaClient
+import FlotillaWire
+
+/// Nodes as people name them: by their names, or by their addresses.
+extension GlobalOptions {
+    /// Reads a list of nodes.
+    static func nodes(_ text: String?, of option: String) throws -> [NodeName]? {
+        guard let text else { return nil }
+        let nodes: [NodeName]
+        do { nodes = try text.split(separator: ",").map { try NodeName(String($0)) } } catch {
+            throw ValidationError("\(option): \(error)")
+        }
+        guard !nodes.isEmpty, Set(nodes).count == nodes.count else {
+            throw ValidationError("\(option) '\(text)' names no node or the same one twice")
+        }
+        return nodes
+    }
+
+    /// The names of the nodes in a list.
+    func nodes(_ text: String?, of option: String, _ context: ControlContext) async throws -> [NodeName]? {
+        guard let given = try Self.nodes(text, of: option) else { return nil }
+        let names = try await names(of: given, context)
+        return try Self.nodes(names.map(\.description).joined(separator: ","), of: option)
+    }
+
+    /// The name of a node.
+    func node(_ text: String, _ context: ControlContext) async throws -> NodeName {
+        try await names(of: [NodeName(text)], context)[0]
+    }
+
+    /// The same for an option.
+    func node(ifGiven text: String?, _ context: ControlContext) async throws -> NodeName? {
+        guard let text else { return nil }
+        return try await node(text, context)
+    }
+
+    /// Reads `cluster@node`.
+    func server(_ text: String, _ context: ControlContext) async throws -> ServerID {
+        let given = try ServerID(text)
+        return try ServerID(name: given.name, node: await node(given.node.description, context))
+    }
+
+    /// Replaces addresses by the names of the nodes that the fleet knows there. A name may look like an address; then it
+    /// stays. The address itself is never asked, since a node of another fleet may listen there.
+    private func names(of given: [NodeName], _ context: ControlContext) async throws -> [NodeName] {
+        let addresses = given.map { try? NodeAddress($0.description) }
+        guard addresses.contains(where: { $0 != nil }) else { return given }
+        let known = try await withClient(context) { try await $0.addressesOfNodes() }
+        return try zip(given, addresses).map { text, address in
+            guard let address, known[text] == nil else { return text }
+            let names = known.filter { $0.value.contains(address) }.keys.sorted()
+            guard names.count <= 1 else {
+                let list = names.map(\.description).joined(separator: ", ")
+                throw ControlFailure(
+                    ControlFailure.usage, "several nodes have the address \(address); name one: \(list)")
+            }
+            return names.first ?? text
+        }
+    }
+}
+
+extension FlotillaClient {
+    /// The addresses at which this client reaches each node, and at which the nodes know it.
+    fileprivate func addressesOfNodes() async throws -> [NodeName: Set<NodeAddress>] {
+        async let (reached, shown) = (nodes(), overviews())
+        var known: [NodeName: Set<NodeAddress>] = [:]
+        for node in try await reached { known[node.name, default: []].insert(node.address) }
+        for overview in try await shown.nodes {
+            known[overview.node.name, default: []].insert(overview.node.address)
+            for peer in overview.peers { known[peer.name, default: []].insert(peer.address) }
+        }
+        return known
+    }
+}
