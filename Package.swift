@@ -163,11 +163,13 @@ let services: [Target] = [
             "FlotillaWire", "FlotillaServing", arguments, configuration, lifecycle, signals, logging, yams,
         ]),
     program("FlotillaNodeCommand", in: "Services/node/Main", ["FlotillaNodeService", "FlotillaServing"]),
+    .target(name: "CSupervisor", path: "Services/ctl/Supervisor", cSettings: [.define("_GNU_SOURCE")]),
     part(
         "FlotillaControl", in: "Services/ctl/Control",
         [
             "Flotilla", "FlotillaClient", "FlotillaFiles", "FlotillaMachine", "FlotillaMachines", "FlotillaSecurity",
-            "FlotillaStorage", "FlotillaWire", nioCore, nioPosix, logging, arguments, signals, histogram, system, x509,
+            "FlotillaStorage", "FlotillaWire", "CSupervisor", nioCore, nioPosix, logging, arguments, histogram, system,
+            x509,
         ]),
     part("FlotillaSimulator", in: "Services/simulate/Simulator", ["FlotillaSimulation", arguments]),
     program("FlotillaSimulateCommand", in: "Services/simulate/Main", ["FlotillaSimulator", arguments]),

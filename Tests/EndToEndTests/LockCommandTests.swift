@@ -1,3 +1,4 @@
+import Flotilla
 import Foundation
 import Testing
 
@@ -22,16 +23,28 @@ import Testing
         try await flotilla(["lock", "a", "--cluster", "locks"] + arguments, endpoints: cluster.endpointList)
     }
 
+    private func arguments(_ options: [String], _ script: String, in cluster: LocalCluster) -> [String] {
+        ["--endpoints", cluster.endpointList, "lock", "a", "--cluster", "locks"] + options + ["--", "sh", "-c", script]
+    }
+
     /// Starts a command under the lock, and waits until it runs.
+    ///
+    /// - Parameter launcher: a command that starts the command line.
     private func hold(
-        _ script: String, in cluster: LocalCluster, _ programs: ProgramProcess.Group
+        _ script: String, options: [String] = [], through launcher: [String] = [], in cluster: LocalCluster,
+        _ programs: ProgramProcess.Group
     ) async throws -> ProgramProcess {
-        let arguments = [
-            "--endpoints", cluster.endpointList, "lock", "a", "--cluster", "locks", "--", "sh", "-c", script,
-        ]
-        let holder = try programs.start("flotilla", arguments)
+        let command = launcher + [Binaries.path("flotilla").path] + arguments(options, script, in: cluster)
+        let holder = try programs.start("/usr/bin/env", command)
         _ = try await eventually("it has the lock") { holder.printed.contains("has it") ? true : nil }
         return holder
+    }
+
+    /// A script that ends at SIGTERM, while its worker ignores that. The worker prints its process ID.
+    private static let deafWorker = #"sh -c 'trap "" TERM; echo worker $$ has it; exec sleep 600'; echo done"#
+
+    private func worker(of holder: ProgramProcess) throws -> pid_t {
+        try #require(holder.printed.firstMatch(of: #/worker (\d+) has/#).flatMap { pid_t($0.output.1) })
     }
 
     @Test func `a command runs with the token of its grant, and its status is passed on`() async throws {
@@ -73,6 +86,122 @@ import Testing
             try await cluster["n1"].killed()
             #expect(try await holder.ended() == 123)
             #expect(holder.printed.contains("was ended") && holder.printed.contains("lock 'a' was lost"))
+        }
+    }
+
+    @Test func `a worker that ignores SIGTERM is killed when the lock is lost, whatever the grace`() async throws {
+        try await withLocks { cluster, programs in
+            let holder = try await hold(
+                Self.deafWorker, options: ["--lease", "3", "--grace", "600"], in: cluster, programs)
+            try await cluster["n1"].killed()
+            #expect(try await holder.ended() == 123)
+            #expect(kill(try worker(of: holder), 0) != 0)
+        }
+    }
+
+    @Test(arguments: [SIGKILL, SIGUSR1, SIGSTOP])
+    func `nothing of the command runs when the next one gets the lock of a killed or suspended holder`(
+        _ signal: Int32
+    ) async throws {
+        try await withLocks { cluster, programs in
+            let holder = try await hold(
+                Self.deafWorker, options: ["--lease", "3", "--grace", "600"], in: cluster, programs)
+            holder.signal(signal)
+            let next = try await lock("--", "sh", "-c", "! kill -0 \(worker(of: holder))", in: cluster)
+            #expect(next.status == 0)
+            guard signal == SIGSTOP else { return }
+            holder.signal(SIGCONT)
+            #expect(try await holder.ended() == 123)
+        }
+    }
+
+    @Test func `the lock is held until the children of the command have ended too`() async throws {
+        try await withLocks { cluster, programs in
+            let holder = try await hold(Self.deafWorker, in: cluster, programs)
+            holder.signal(SIGTERM)
+            _ = try await eventually("it waits") { holder.printed.contains("waiting for the processes") ? true : nil }
+            #expect(try await lock("--wait", "0", "--", "true", in: cluster).status == 124)
+            kill(try worker(of: holder), SIGKILL)
+            #expect(try await holder.ended() == 143)
+        }
+    }
+
+    @Test func `an interrupt ends what the command has left in the background`() async throws {
+        try await withLocks { cluster, programs in
+            let holder = try await hold(
+                "sleep 600 & echo has it", through: ["env", "--default-signal=INT"], in: cluster, programs)
+            _ = try await eventually("it waits") { holder.printed.contains("waiting for the processes") ? true : nil }
+            holder.signal(SIGINT)
+            #expect(try await holder.ended() == 0)
+        }
+    }
+
+    @Test func `a child in another process group is ended too, but a daemon is left alone`() async throws {
+        try await withLocks { cluster, programs in
+            let daemon = try await hold(
+                "setsid sh -c 'echo worker $$ has it; exec sleep 600' &", in: cluster, programs)
+            let number = try worker(of: daemon)
+            defer { #expect(kill(number, SIGKILL) == 0) }
+            #expect(try await daemon.ended() == 0)
+            // `timeout` begins a process group.
+            let holder = try await hold(
+                "timeout 600 sh -c 'echo worker $$ has it; exec sleep 600'; echo done", in: cluster, programs)
+            holder.signal(SIGTERM)
+            #expect(try await holder.ended() == 143)
+            #expect(kill(try worker(of: holder), 0) != 0)
+        }
+    }
+
+    @Test func `a signal that was ignored at the start stays ignored`() async throws {
+        try await withLocks { cluster, programs in
+            let holder = try await hold(
+                "kill -HUP $$; echo has it; exec sleep 600", through: ["nohup"], in: cluster, programs)
+            holder.signal(SIGHUP)
+            holder.signal(SIGTERM)
+            #expect(try await holder.ended() == 143)
+        }
+    }
+
+    @Test func `others see the name of the holder`() async throws {
+        try await withLocks { cluster, programs in
+            _ = try await hold("echo has it; exec sleep 600", options: ["--name", "nightly"], in: cluster, programs)
+            let client = try await cluster.client()
+            let holder = try await client.locks("locks").holder(of: "a")
+            await client.shutdown()
+            #expect(holder?.name == "nightly")
+        }
+    }
+
+    @Test func `without a cluster the error names those that have locks`() async throws {
+        try await withLocks { cluster, _ in
+            let ran = try await flotilla("lock", "a", "--", "true", endpoints: cluster.endpointList)
+            #expect(ran.status == 125 && ran.error.hasSuffix("These run the machine 'locks': locks\n"), "\(ran.error)")
+        }
+    }
+
+    /// Runs a program at a terminal, with a pipe as its input. Types the first argument once the program has printed
+    /// "has it", and ends with the program's status.
+    private static let typist = """
+        import os, pty, signal, sys
+        child, terminal = pty.fork()
+        if child == 0:
+            signal.signal(signal.SIGINT, signal.SIG_DFL)
+            os.dup2(os.pipe()[0], 0)
+            os.execv(sys.argv[2], sys.argv[2:])
+        printed = b""
+        while b"has it" not in printed: printed += os.read(terminal, 1000)
+        os.write(terminal, sys.argv[1].encode())
+        sys.exit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+        """
+
+    @Test(arguments: [("7\n", 7), ("\u{3}", 130)] as [(String, Int32)])
+    func `a prompt at the terminal gets its answer, or Ctrl-C`(keys: String, status: Int32) async throws {
+        try await withLocks { cluster, programs in
+            let command = arguments([], "echo has it; read status </dev/tty; exit $status", in: cluster)
+            let typist = try programs.start(
+                "/usr/bin/env", ["python3", "-c", Self.typist, keys, Binaries.path("flotilla").path] + command)
+            #expect(try await typist.ended() == status)
+            #expect(try await lock("--wait", "0", "--", "true", in: cluster).status == 0)
         }
     }
 }

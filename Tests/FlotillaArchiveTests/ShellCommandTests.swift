@@ -15,7 +15,8 @@ import Testing
         let command = ShellCommand(text: "[ /dev/stdin -ef /dev/null ] && [ /dev/stdout -ef /dev/zero ]")
         // The streams of the tests may be anything, so a shell gives it known ones.
         let shell = ["/bin/sh", "-c", #"exec "$@" </dev/urandom >/dev/null 2>/dev/zero"#, "sh"]
-        #expect(try await ChildProcess(shell + command.arguments, environment: [:]).ended(grace: .zero) == 0)
+        let child = try ChildProcess(shell + command.arguments, environment: [:], grace: .zero)
+        #expect(try await child.ended().status == 0)
     }
 
     @Test func `a cancelled task ends its command`() async throws {

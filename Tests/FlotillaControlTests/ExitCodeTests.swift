@@ -15,7 +15,8 @@ struct ExitCodeTests {
             ["import", "/there/is/no/such/file"], ["import", "/"], ["import", "a.tsv", "--format", "xls"],
             ["export", "a.json"], ["put", "a", "b", "--file", "c"], ["get", "a", "--output", "xml"],
             ["lock", "a"], ["lock", "a", "true"], ["lock", "a", "--"], ["lock", "--", "true"],
-            ["lock", "a", "--wait", "-1", "--", "true"],
+            ["lock", "a", "--wait", "-1", "--", "true"], ["lock", "a", "--lease", "0.5", "--", "true"],
+            ["lock", "a", "--name", "", "--", "true"],
         ])
     func usage(_ arguments: [String]) async {
         let ran = await flotilla(arguments)

@@ -1,3 +1,4 @@
+import CSupervisor
 import Foundation
 import Synchronization
 
@@ -9,139 +10,163 @@ import Synchronization
     import Darwin
 #endif
 
-/// A program that runs with the input and the output of this one.
+/// A command that runs with the input and the output of this program, together with all processes that it starts.
 ///
-/// Foundation's `Process` would not do: it puts each program into the background of the terminal, where none can read from it.
-/// In Swift 6.3 it can also crash a process that has more than 1,350 files open.
+/// A supervisor process stands between the two. It ends the command at its deadline, or when this program dies.
 package final class ChildProcess: Sendable {
-    private let number: pid_t
-    /// At a terminal the child belongs to the same group as this process: the terminal sends its signals to both, and lets both
-    /// read. Otherwise it has one of its own, which can be ended with all that it has started.
+    /// When a command that still runs gets SIGTERM and SIGKILL.
+    package struct Deadline: Sendable {
+        var terminate: ContinuousClock.Instant
+        var kill: ContinuousClock.Instant
+    }
+
+    /// How a command has ended.
+    package struct Ending: Sendable {
+        /// As a shell has it: 128 and the signal's number where a signal has ended it.
+        package var status: Int32
+        /// Whether its deadline had passed, or its task was cancelled.
+        var isForced = false
+    }
+
+    private let program: String
+    private let supervisor: pid_t
+    /// The way to the supervisor.
+    private let socket: Int32
     private let hasOwnGroup: Bool
-    /// Afterwards another process may have its number.
-    private let isOver = Mutex(false)
+    /// The deadlines that the supervisor was told last.
+    private let deadlines: Mutex<supervisor_deadlines>
 
-    /// Starts a program.
+    /// Starts a command. Call `ended` afterwards.
     ///
-    /// - Parameter readsInput: whether the program may read from the terminal. If not, it always gets its own process group.
-    /// - Throws: `ControlFailure` with status 126 or 127, as shells have them, when it can't be run.
-    package init(_ command: [String], environment: [String: String], readsInput: Bool = true) throws(ControlFailure) {
-        hasOwnGroup = !readsInput || isatty(STDIN_FILENO) == 0
-        Self.closeOnStart()
-        var number: pid_t = 0
-        let error = Self.withAttributes(hasOwnGroup: hasOwnGroup) { attributes in
-            Self.withStrings(command) { arguments in
-                Self.withStrings(environment.sorted { $0.key < $1.key }.map { "\($0.key)=\($0.value)" }) { variables in
-                    posix_spawnp(&number, command[0], nil, attributes, arguments, variables)
-                }
+    /// - Parameters:
+    ///   - grace: the longest time between SIGTERM and SIGKILL.
+    ///   - usesTerminal: whether the command may read from this program's terminal, if there is one. Then it stays in
+    ///     this program's process group, so that the terminal treats both alike.
+    /// - Throws: `ControlFailure` with status 126 when no process can be started.
+    package init(
+        _ command: [String], environment: [String: String], grace: Duration, deadline: Deadline? = nil,
+        usesTerminal: Bool = false
+    ) throws(ControlFailure) {
+        program = command[0]
+        hasOwnGroup = !usesTerminal || !Self.hasTerminal
+        let deadlines = deadline.map(supervisor_deadlines.init) ?? supervisor_deadlines(terminate: .max, kill: .max)
+        self.deadlines = Mutex(deadlines)
+        let arguments = command.map { strdup($0) } + [nil]
+        let variables = environment.sorted { $0.key < $1.key }.map { strdup("\($0.key)=\($0.value)") } + [nil]
+        defer { for text in arguments + variables { free(text) } }
+        var socket: Int32 = -1
+        let (supervisor, error) = arguments.withUnsafeBufferPointer { [hasOwnGroup] arguments in
+            variables.withUnsafeBufferPointer { variables in
+                var plan = supervisor_plan(
+                    arguments: arguments.baseAddress, environment: variables.baseAddress, has_own_group: hasOwnGroup,
+                    grace: Int64(nanosecondsOf: grace), deadlines: deadlines)
+                return (supervisor_start(&plan, &socket), errno)
             }
         }
-        guard error == 0 else {
-            throw ControlFailure(error == ENOENT ? 127 : 126, "\(command[0]): \(String(cString: strerror(error)))")
-        }
-        self.number = number
+        guard supervisor > 0 else { throw Self.failure(of: program, error) }
+        self.supervisor = supervisor
+        self.socket = socket
     }
 
-    /// Waits until the program has ended. A task that is cancelled ends the program.
+    deinit { close(socket) }
+
+    private static var hasTerminal: Bool {
+        let terminal = open("/dev/tty", O_RDONLY | O_NONBLOCK)
+        if terminal >= 0 { close(terminal) }
+        return terminal >= 0
+    }
+
+    /// With the statuses of shells.
+    private static func failure(of program: String, _ error: Int32) -> ControlFailure {
+        ControlFailure(error == ENOENT ? 127 : 126, "\(program): \(String(cString: strerror(error)))")
+    }
+
+    // MARK: Its end
+
+    /// Waits until the command has ended, and all that it has started. A task that is cancelled ends the command.
     ///
-    /// - Parameter grace: how long the program has between SIGTERM and SIGKILL.
-    /// - Returns: its status; 128 and the signal's number where a signal has ended it.
-    package func ended(grace: Duration) async -> Int32 {
-        await withTaskCancellationHandler {
-            await status()
+    /// - Parameter lingers: is called if the command has ended a while ago, and processes that it has started go on.
+    /// - Throws: `ControlFailure` with status 126 or 127 when the command can't be run.
+    package func ended(lingers: @escaping @Sendable () -> Void = {}) async throws(ControlFailure) -> Ending {
+        let result = await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                // It does nothing but wait, for as long as the command runs.
+                Thread.detachNewThread { [self] in
+                    let result = readReports(lingers)
+                    while waitpid(supervisor, nil, 0) < 0, errno == EINTR {}
+                    continuation.resume(returning: result)
+                }
+            }
         } onCancel: {
-            end(within: grace)
+            changeDeadlines { $0.terminate = 0 }
         }
+        return try result.get()
     }
 
-    private func status() async -> Int32 {
-        await withCheckedContinuation { continuation in
-            // It does nothing but wait, for as long as the program runs.
-            Thread.detachNewThread { [self] in
-                var information = siginfo_t()
-                while waitid(P_PID, id_t(number), &information, WEXITED | WNOWAIT) != 0, errno == EINTR {}
-                let status = isOver.withLock { isOver in
-                    var status: Int32 = 0
-                    while waitpid(number, &status, 0) < 0, errno == EINTR {}
-                    isOver = true
-                    return status
-                }
-                let signal = status & 0x7f
-                continuation.resume(returning: signal == 0 ? (status >> 8) & 0xff : 128 + signal)
+    private func readReports(_ lingers: () -> Void) -> Result<Ending, ControlFailure> {
+        var group: pid_t?
+        while let report = readRecord(supervisor_report(), from: socket) {
+            switch report.event {
+            case .started: group = hasOwnGroup ? report.value : nil
+            case .failed: return .failure(Self.failure(of: program, report.value))
+            case .lingers: lingers()
+            case .ended: return .success(Ending(status: report.value))
+            case .expired: return .success(Ending(status: report.value, isForced: true))
             }
         }
+        // Somebody has killed the supervisor.
+        if let group { kill(-group, SIGKILL) }
+        return .success(Ending(status: 128 + SIGKILL))
     }
 
-    /// Passes a signal on, unless the terminal has sent it to the program too.
-    func passOn(_ signal: Int32) {
-        if hasOwnGroup || signal == SIGTERM { send(signal) }
+    // MARK: Orders
+
+    /// Moves the deadline, unless the command is being ended already.
+    func move(to deadline: Deadline) {
+        changeDeadlines { if $0.terminate != 0 { $0 = supervisor_deadlines(deadline) } }
     }
 
-    /// Has the program end, and ends it when that takes too long.
-    private func end(within grace: Duration) {
-        send(SIGTERM)
-        // One that is stopped could not hear it.
-        send(SIGCONT)
-        Task {
-            // The limit itself: no state is waited for.
-            try await Task.sleep(for: grace)
-            send(SIGKILL)
+    /// Passes a signal on to all processes of the command, unless the terminal has sent it to them too.
+    func passOn(_ signal: CaughtSignal) { send(signal.order) }
+
+    private func changeDeadlines(_ change: (inout supervisor_deadlines) -> Void) {
+        deadlines.withLock { deadlines in
+            change(&deadlines)
+            send(supervisor_order(signal: 0, is_from_terminal: false, deadlines: deadlines))
         }
     }
 
-    private func send(_ signal: Int32) {
-        isOver.withLock { isOver in
-            if !isOver { _ = kill(hasOwnGroup ? -number : number, signal) }
+    private func send(_ order: supervisor_order) {
+        // It fails only if the supervisor has ended or is stopped. `ended` tells the rest.
+        _ = withUnsafeBytes(of: order) {
+            sendto(socket, $0.baseAddress, $0.count, Int32(MSG_DONTWAIT) | Int32(MSG_NOSIGNAL), nil, 0)
         }
     }
+}
 
-    // MARK: What it starts with
-
-    #if canImport(Darwin)
-        private typealias Attributes = posix_spawnattr_t?
-    #else
-        private typealias Attributes = posix_spawnattr_t
-    #endif
-
-    /// The program gets input, output and errors, and not the connections of this process.
-    private static func closeOnStart() {
-        for name in (try? FileManager.default.contentsOfDirectory(atPath: "/dev/fd")) ?? [] {
-            if let file = Int32(name), file > STDERR_FILENO { _ = fcntl(file, F_SETFD, FD_CLOEXEC) }
-        }
+extension supervisor_deadlines {
+    fileprivate init(_ deadline: ChildProcess.Deadline) {
+        // In this order a pause between the two clocks makes the deadlines earlier, never later.
+        let (base, now) = (supervisor_now(), ContinuousClock.now)
+        self.init(
+            terminate: base + Int64(nanosecondsOf: deadline.terminate - now),
+            kill: base + Int64(nanosecondsOf: deadline.kill - now))
     }
+}
 
-    /// Signals reach it as they would any program, though this one takes some itself, ignores SIGPIPE, and has threads that
-    /// take none.
-    private static func withAttributes(
-        hasOwnGroup: Bool, _ body: (UnsafePointer<Attributes>) -> Int32
-    ) -> Int32 {
-        #if canImport(Darwin)
-            var attributes: Attributes = nil
-        #else
-            var attributes = Attributes()
-        #endif
-        let error = posix_spawnattr_init(&attributes)
-        guard error == 0 else { return error }
-        defer { posix_spawnattr_destroy(&attributes) }
-        var (none, own) = (sigset_t(), sigset_t())
-        sigemptyset(&none)
-        sigemptyset(&own)
-        for signal in [SIGINT, SIGTERM, SIGHUP, SIGPIPE] { sigaddset(&own, signal) }
-        var flags = Int32(POSIX_SPAWN_SETSIGMASK) | Int32(POSIX_SPAWN_SETSIGDEF)
-        if hasOwnGroup { flags |= Int32(POSIX_SPAWN_SETPGROUP) }
-        let errors = [
-            posix_spawnattr_setsigmask(&attributes, &none), posix_spawnattr_setsigdefault(&attributes, &own),
-            posix_spawnattr_setpgroup(&attributes, 0), posix_spawnattr_setflags(&attributes, Int16(flags)),
-        ]
-        return errors.first { $0 != 0 } ?? body(&attributes)
-    }
+extension Int64 {
+    fileprivate init(nanosecondsOf duration: Duration) { self.init(duration / .nanoseconds(1)) }
+}
 
-    /// Lends strings as C has them: each ends with a zero, and the list with no string.
-    private static func withStrings(
-        _ strings: [String], _ body: (UnsafePointer<UnsafeMutablePointer<CChar>?>) -> Int32
-    ) -> Int32 {
-        let copies: [UnsafeMutablePointer<CChar>?] = strings.map { strdup($0) } + [nil]
-        defer { for copy in copies { free(copy) } }
-        return copies.withUnsafeBufferPointer { copies in copies.baseAddress.map(body) ?? EINVAL }
+/// Waits for the next record from a pipe or socket, whose writer sends each in one piece.
+///
+/// - Parameter empty: any value of the record's type.
+/// - Returns: `nil` at the end.
+func readRecord<Record: BitwiseCopyable>(_ empty: Record, from file: Int32) -> Record? {
+    var record = empty
+    while true {
+        let count = withUnsafeMutableBytes(of: &record) { read(file, $0.baseAddress, $0.count) }
+        if count == MemoryLayout<Record>.size { return record }
+        guard count < 0, errno == EINTR else { return nil }
     }
 }

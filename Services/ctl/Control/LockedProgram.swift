@@ -1,36 +1,52 @@
 import Flotilla
 import Synchronization
 
-/// The program that runs while a lock is held.
+/// The program that runs while a lock is held. It has ended before the cluster can give the lock to another.
 final class LockedProgram: Sendable {
     private let command: [String]
-    private let environment: [String: String]
+    private let context: ControlContext
     private let grace: Duration
     private let child = Mutex<ChildProcess?>(nil)
 
-    init(_ command: [String], _ environment: [String: String], grace: Duration) {
+    init(_ command: [String], _ context: ControlContext, grace: Duration) {
         self.command = command
-        self.environment = environment
+        self.context = context
         self.grace = grace
     }
 
-    /// Runs the program to its end. When the task is cancelled the program is ended.
+    /// Runs the program to its end. It is ended when the task is cancelled, or before the session can expire.
     ///
-    /// - Returns: its status as a shell has it.
+    /// - Parameter expiry: tells the earliest time at which the cluster can free the lock, if that is known.
     /// - Throws: `ControlFailure` when it can't be run.
-    func run(_ token: LogIndex) async throws -> Int32 {
-        try Task.checkCancellation()
-        var environment = environment
+    func run(
+        _ token: LogIndex, until expiry: @escaping @Sendable () async -> ContinuousClock.Instant?
+    ) async throws -> ChildProcess.Ending {
+        var environment = context.environment
         environment["FLOTILLA_LOCK_TOKEN"] = "\(token)"
-        let child = try ChildProcess(command, environment: environment)
-        self.child.withLock { $0 = child }
-        return await child.ended(grace: grace)
+        var watch = LeaseWatch(expiry)
+        let deadline = try await watch.nextDeadline()
+        let child = try self.child.withLock { slot in
+            let child = try ChildProcess(
+                command, environment: environment, grace: grace, deadline: deadline, usesTerminal: true)
+            slot = child
+            return child
+        }
+        return try await withThrowingTaskGroup { [watch] group in
+            group.addTask {
+                var watch = watch
+                while true { child.move(to: try await watch.nextDeadline()) }
+            }
+            defer { group.cancelAll() }
+            return try await child.ended { [context] in
+                context.errors.line("flotilla: the command has ended; waiting for the processes that it has started")
+            }
+        }
     }
 
     /// Passes a signal on.
     ///
     /// - Returns: whether the program has been started.
-    func passOn(_ signal: Int32) -> Bool {
+    func passOn(_ signal: CaughtSignal) -> Bool {
         guard let child = child.withLock({ $0 }) else { return false }
         child.passOn(signal)
         return true

@@ -1,0 +1,29 @@
+import CSupervisor
+import Foundation
+
+/// A signal that asks this program to end: SIGINT, SIGTERM or SIGHUP.
+struct CaughtSignal: Sendable {
+    /// What has a supervisor pass it on.
+    let order: supervisor_order
+
+    var number: Int32 { order.signal }
+
+    /// Catches these signals for the rest of the program's life, except those that it ignored at its start.
+    ///
+    /// `UnixSignalsSequence` would not do: it does not tell whether the terminal has sent a signal.
+    static func all() throws -> AsyncStream<CaughtSignal> {
+        let pipe = supervisor_catch_signals()
+        guard pipe >= 0 else {
+            throw ControlFailure(
+                LockCommand.Status.unavailable, "signals can't be caught: \(String(cString: strerror(errno)))")
+        }
+        return AsyncStream(bufferingPolicy: .bufferingOldest(16)) { signals in
+            // It does nothing but wait.
+            Thread.detachNewThread {
+                while let order = readRecord(supervisor_order(), from: pipe) {
+                    signals.yield(CaughtSignal(order: order))
+                }
+            }
+        }
+    }
+}
