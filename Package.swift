@@ -34,9 +34,11 @@ let histogram = service("Histogram", of: "hdrhistogram-swift")
 
 // `make test` runs optimised code, and wants to see what only debug builds tell otherwise: tests look at what is internal, the
 // standard library checks each access to unsafe memory, and no two accesses to a variable overlap.
+// Only here are warnings errors: Xcode and SwiftPM's new build system refuse that in a package that others depend on.
 let isTested = Context.environment["FLOTILLA_TESTED"] != nil
 let tested: [SwiftSetting] = [
-    .unsafeFlags(["-enable-testing", "-assert-config", "Debug"], .when(configuration: .release))
+    .treatAllWarnings(as: .error),
+    .unsafeFlags(["-enable-testing", "-assert-config", "Debug"], .when(configuration: .release)),
 ]
 
 let swift: [SwiftSetting] =
@@ -44,7 +46,6 @@ let swift: [SwiftSetting] =
         .swiftLanguageMode(.v6),
         .enableUpcomingFeature("ExistentialAny"),
         .enableUpcomingFeature("MemberImportVisibility"),
-        .treatAllWarnings(as: .error),
     ] + (isTested ? tested : [])
 
 // What every command passes. In the release builds that people use nobody checks there that no two accesses to a variable
