@@ -53,6 +53,7 @@ endif
 # worlds come last, because they can use all cores to the end.
 test-sources: lint
 	ops/check
+	ops/check-darwin
 
 test-build:
 	ops/build-tests

@@ -9,7 +9,9 @@ import CFlotilla
 #endif
 
 /// A thread for work that blocks in system calls, which must not run on the shared thread pool.
-final class DedicatedThread: Sendable {
+///
+/// It is unchecked because `pthread_t` is a pointer on macOS. Only the system follows that pointer.
+final class DedicatedThread: @unchecked Sendable {
     /// The name and the work of a new thread.
     private final class Start: Sendable {
         let name: String
@@ -33,13 +35,9 @@ final class DedicatedThread: Sendable {
         #endif
         let result = pthread_create(
             &thread, nil,
-            { argument in
-                #if canImport(Darwin)
-                    let start = Unmanaged<Start>.fromOpaque(argument).takeRetainedValue()
-                #else
-                    guard let argument else { return nil }
-                    let start = Unmanaged<Start>.fromOpaque(argument).takeRetainedValue()
-                #endif
+            { (argument: UnsafeMutableRawPointer?) in
+                guard let argument else { return nil }
+                let start = Unmanaged<Start>.fromOpaque(argument).takeRetainedValue()
                 flotilla_name_thread(start.name)
                 start.body()
                 return nil

@@ -22,11 +22,21 @@ extension SecurityFile {
         do throws(SecurityFileError) {
             try fill(file, Array(text.utf8), path)
             try hand(file, path, isSecret: isSecret)
-            guard fsync(file) == 0, rename(new, path) == 0 else { throw failure("written", path) }
+            guard sync(file), rename(new, path) == 0 else { throw failure("written", path) }
         } catch {
             unlink(new)
             throw error
         }
+    }
+
+    /// Returns whether the file is durable now.
+    private static func sync(_ file: Int32) -> Bool {
+        #if canImport(Darwin)
+            // There `fsync` leaves the data in the drive's cache. But some network file systems have nothing else.
+            if fcntl(file, F_FULLFSYNC) == 0 { return true }
+            guard errno == ENOTSUP else { return false }
+        #endif
+        return fsync(file) == 0
     }
 
     private static func fill(_ file: Int32, _ bytes: [UInt8], _ path: String) throws(SecurityFileError) {

@@ -3,13 +3,10 @@ import FlotillaWire
 
 /// Identifies the running program by its file.
 extension AsyncFiles {
-    /// The path of the running program on Linux, even if its file was replaced since the start.
-    package static let program = "/proc/self/exe"
-
     /// Identifies a program by the length and the checksum of its file. Dynamically linked libraries don't count.
     ///
     /// - Returns: `nil` if the task was cancelled.
-    package func identityOfProgram(at path: String = program) async throws(FileSystemError) -> UInt64? {
+    package func identityOfProgram(at path: String = RunningProgram.path) async throws(FileSystemError) -> UInt64? {
         try await with(path) { (file) async throws(FileSystemError) in
             let memory = AlignedMemory(capacity: Self.burstBytes)
             var (length, checksum): (UInt64, UInt32) = (0, 0)

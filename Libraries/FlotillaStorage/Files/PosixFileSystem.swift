@@ -10,7 +10,7 @@ import Synchronization
 #endif
 
 /// The files of the operating system. Each operation runs on the thread that submits it, and is complete when `submit`
-/// returns. This file contains all system calls of storage.
+/// returns. This file and `DurableSync` contain all system calls of storage.
 public final class PosixFileSystem: FileSystem {
     /// Whether this process has used a file system that does not support directory syncs.
     package static let skipsDirectorySyncs = Atomic(false)
@@ -53,8 +53,8 @@ public final class PosixFileSystem: FileSystem {
             try write(file, at: offset, count: count, from: memory)
         case .zeroFill(let file, let count): try zeroFill(file, count: count)
         case .writeOut(let file, let offset, let count): try writeOut(file, at: offset, count: count)
-        case .syncData(let file): try syncData(file)
-        case .syncAll(let file): try syncAll(file)
+        case .syncData(let file): try call { Int(DurableSync.data(file.rawValue)) }
+        case .syncAll(let file): try call { Int(DurableSync.all(file.rawValue)) }
         case .syncDirectory(let path): try syncDirectory(path)
         case .rename(let old, let new): try call { Int(systemRename(old, new)) }
         case .remove(let path): try call { Int(unlink(path)) }
@@ -208,29 +208,13 @@ extension PosixFileSystem {
         }
     }
 
-    private func syncData(_ file: OpenFile) throws(SystemError) {
-        #if canImport(Darwin)
-            try call { Int(fcntl(file.rawValue, F_FULLFSYNC)) }
-        #else
-            try call { Int(fdatasync(file.rawValue)) }
-        #endif
-    }
-
-    private func syncAll(_ file: OpenFile) throws(SystemError) {
-        #if canImport(Darwin)
-            try call { Int(fcntl(file.rawValue, F_FULLFSYNC)) }
-        #else
-            try call { Int(fsync(file.rawValue)) }
-        #endif
-    }
-
     private func syncDirectory(_ path: String) throws(SystemError) {
         let descriptor = try descriptor(of: path, O_RDONLY | O_DIRECTORY | O_CLOEXEC)
         defer {
             _ = systemClose(descriptor)
             Self.spareDescriptors.refill()
         }
-        do { try call { Int(fsync(descriptor)) } } catch {
+        do { try call { Int(DurableSync.all(descriptor)) } } catch {
             // Some network and user-space file systems make names durable themselves and don't support this call.
             guard [EINVAL, ENOTSUP, EOPNOTSUPP].contains(error.number) else { throw error }
             Self.skipsDirectorySyncs.store(true, ordering: .relaxed)

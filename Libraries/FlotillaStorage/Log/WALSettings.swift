@@ -8,7 +8,7 @@ public enum WALSyncMethod: String, Sendable, CaseIterable {
     case datasync
     /// Each batch is followed by `fsync`.
     case sync
-    /// Files are opened with `O_DSYNC`.
+    /// Files are opened with `O_DSYNC`. On macOS that is not durable, so it means `datasync` there.
     case oSync = "o_sync"
 }
 

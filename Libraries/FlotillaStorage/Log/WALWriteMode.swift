@@ -42,7 +42,7 @@ extension WALSettings {
         switch syncMethod {
         case .datasync: return .dataSync
         case .sync: return .fullSync
-        case .oSync: return .dataSyncOnWrite
+        case .oSync: return DurableSync.comesWithOpenFlag ? .dataSyncOnWrite : .dataSync
         case .auto: return try await takesDirectWrites(files) ? .direct : .dataSync
         }
     }

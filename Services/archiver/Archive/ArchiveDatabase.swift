@@ -54,6 +54,8 @@ public struct ArchiveDatabase: Sendable {
         configuration.foreignKeysEnabled = true
         configuration.prepareDatabase { db in
             guard !db.configuration.readonly else { return }
+            // Without it, syncs on macOS leave the data in the drive's cache. Other systems ignore it.
+            try db.execute(sql: "PRAGMA fullfsync = ON")
             // Only an empty database takes this: what is pruned is given back to the file system piece by piece.
             try db.execute(sql: "PRAGMA auto_vacuum = INCREMENTAL")
             try db.execute(sql: "PRAGMA journal_size_limit = \(64 << 20)")

@@ -1,5 +1,6 @@
 import ArgumentParser
 import FlotillaControl
+import FlotillaStorage
 import Foundation
 import NIOCore
 
@@ -35,7 +36,10 @@ struct ExportCommand: ControlCommand {
                 try await ArchiveReader(database: database, snapshot: found).read { _, bytes, _ in
                     try file.write(contentsOf: Data(bytes.readableBytesView))
                 }
-                try file.synchronize()
+                guard DurableSync.all(file.fileDescriptor) == 0 else {
+                    let reason = String(cString: strerror(errno))
+                    throw ControlFailure(ControlFailure.refused, "can't write \(unfinished): \(reason)")
+                }
                 try file.close()
                 try FileManager.default.moveItem(atPath: unfinished, toPath: to)
             } catch {

@@ -1,3 +1,4 @@
+import FlotillaStorage
 import Foundation
 import SystemPackage
 
@@ -79,7 +80,7 @@ struct OutputFile {
         case .stream(let file): try file.close()
         case .file(let file, let path, let unfinished):
             let temporary = unfinished ?? Self.unfinishedName(path)
-            guard fsync(file.rawValue) == 0, unfinished != nil || UnnamedFile.name(file.rawValue, temporary),
+            guard DurableSync.all(file.rawValue) == 0, unfinished != nil || UnnamedFile.name(file.rawValue, temporary),
                 rename(temporary, path) == 0
             else {
                 let reason = Errno(rawValue: errno)
@@ -90,7 +91,7 @@ struct OutputFile {
             // Some file systems can't sync a directory; the file is whole all the same.
             let directory = URL(fileURLWithPath: path).deletingLastPathComponent().path
             if let directory = try? FileDescriptor.open(FilePath(directory), .readOnly, options: .closeOnExec) {
-                fsync(directory.rawValue)
+                _ = DurableSync.all(directory.rawValue)
                 try? directory.close()
             }
         }
