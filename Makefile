@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help build test test-debug lint format demo cluster bench bench-peers bench-check bench-codecs bench-create benchmarks \
+.PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create benchmarks \
 	simulate simulate-coverage mutants chaos soak compose-test programs package install clean \
 	test-sources test-build test-suites test-worlds test-pieces test-outside
 
@@ -97,6 +97,11 @@ demo: ## three nodes, real data, a killed leader, nothing lost, and restored fro
 	ops/need-packages $(LIBRARIES) unicode-data curl
 	swift build -c release
 	ops/demo
+
+shop: ## the example shop as three local processes, on http://127.0.0.1:8081 to 8083; Ctrl-C stops them
+	ops/need-packages $(LIBRARIES)
+	swift build -c release --product ShopServer
+	Examples/shop/run
 
 cluster: ## three local nodes, archiver and exporter in the foreground; Ctrl-C stops them
 	ops/need-packages $(LIBRARIES)

@@ -192,6 +192,10 @@ let services: [Target] = [
     program("FlotillaCommand", in: "Services/ctl/Main", ["FlotillaControl"]),
 ]
 
+let shop: [Target.Dependency] = [
+    "FlotillaCoding", "FlotillaEmbedded", "FlotillaMachine", arguments, hummingbird, lifecycle, logging,
+]
+
 // What docs/state-machines.md is about, and applications to look at.
 let examples: [Target] = [
     part("Hall", in: "Examples/hall", ["FlotillaCoding", "FlotillaMachine"]),
@@ -199,15 +203,15 @@ let examples: [Target] = [
     program(
         "SeatsNode", in: "Examples/seats/Main",
         ["Seats", "FlotillaNode", "FlotillaMachine", "FlotillaWire", lifecycle, logging, signals]),
+    program("Jobs", in: "Examples/jobs/Main", ["Flotilla", lifecycle, logging, signals]),
+    part("Accounts", in: "Examples/bank/Accounts", ["FlotillaCoding", "FlotillaMachine", "FlotillaWire"]),
     program(
-        "Jobs", in: "Examples/jobs/Main",
-        ["FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", nioCore]),
-    part("Accounts", in: "Examples/bank/Accounts", ["FlotillaMachine", "FlotillaWire", nioCore]),
-    program(
-        "BankNode", in: "Examples/bank/Node",
-        ["Accounts", "FlotillaNode", "FlotillaMachine", "FlotillaWire", lifecycle, logging, signals]),
-    program("Bank", in: "Examples/bank/Client", ["Accounts", "FlotillaClient", "FlotillaWire", arguments, signals]),
-    program("LockWorker", in: "Examples/lock/Worker", ["Flotilla", arguments, signals]),
+        "BankNode", in: "Examples/bank/Node", ["Accounts", "FlotillaEmbedded", arguments, lifecycle, logging, signals]),
+    program("Bank", in: "Examples/bank/Client", ["Accounts", "Flotilla", arguments, signals]),
+    program("LockWorker", in: "Examples/lock/Worker", ["Flotilla", arguments, lifecycle, logging, signals]),
+    program("ShopServer", in: "Examples/shop/Server", shop),
+    // The shop with the next version of its machine, for the test of an upgrade.
+    program("NextShop", in: "Tests/NextShop", shop + ["FlotillaWire"]),
 ]
 
 let testTargets: [Target] = [
@@ -216,7 +220,7 @@ let testTargets: [Target] = [
         ["FlotillaCoding", "FlotillaEmbedded", "FlotillaTesting", "Hall", hummingbird, lifecycle, logging, signals]),
     tests("HallTests", ["Hall", "FlotillaTesting", "FlotillaWire"]),
     tests("SeatsTests", ["Seats", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
-    tests("BankTests", ["Accounts", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
+    tests("BankTests", ["Accounts", "FlotillaCoding", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
     tests("FlotillaConsensusTests", ["FlotillaConsensus", "FlotillaWire"]),
     tests("FlotillaStorageTests", ["FlotillaStorage", "FlotillaWire", "CFlotilla", nioCore, deque]),
     tests(
@@ -308,6 +312,7 @@ let testTargets: [Target] = [
             "FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", "FlotillaCommand",
             "FlotillaNodeCommand", "FlotillaArchiverCommand", "FlotillaExporterCommand", "FlotillaSimulation",
             "FlotillaSimulateCommand", "TrapNode", "Jobs", "Seats", "SeatsNode", "Accounts", "Bank", "BankNode",
+            "ShopServer", "NextShop", "FlotillaCoding",
             "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", "TenantHost", nioCore, nioPosix,
         ]),
     // A program with a node in its process, for the soak test.

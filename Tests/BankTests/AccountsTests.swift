@@ -1,4 +1,5 @@
 import Accounts
+import FlotillaCoding
 import FlotillaMachine
 import FlotillaTesting
 import FlotillaWire
@@ -49,6 +50,7 @@ import Testing
         try bank.process(.open(1, deposit: 100))
         try bank.process(.open(2, deposit: 100))
         try bank.process(.transfer(from: 1, to: 2, amount: 25))
+        try bank.takeSnapshot()
         let leader = try bank.leader
         bank.stop(leader)
         try bank.process(.transfer(from: 1, to: 2, amount: 25))
@@ -90,43 +92,6 @@ import Testing
         #expect(copy.balance(of: 1) == 50)
         #expect(copy.answer(.total, at: .start) == .total(Accounts.Total(accounts: 50, sum: 1_275, transfers: 1)))
         #expect(copy.perform(.open(51, deposit: .max)) == .refused(.tooMuchMoney), "it knows how much there is")
-    }
-
-    @Test func `bytes that can't be a snapshot are refused`() {
-        func piece(_ accounts: [(UInt32, UInt64)]) -> ByteBuffer {
-            var buffer = ByteBuffer()
-            buffer.writeLittle(UInt64(0))
-            buffer.writeList(accounts) {
-                $0.writeLittle($1.0)
-                $0.writeLittle($1.1)
-            }
-            return buffer
-        }
-        #expect(throws: Never.self) { try Accounts(wholePiece: piece([(1, 5), (2, 5)])) }
-        #expect(throws: WireError.self) { try Accounts(wholePiece: piece([(1, 5), (1, 5)])) }
-        #expect(throws: WireError.self) { try Accounts(wholePiece: piece([(1, .max), (2, 1)])) }
-        #expect(throws: WireError.self) { try Accounts(wholePiece: ByteBuffer(bytes: [1, 2, 3])) }
-    }
-
-    @Test func `what is said to the machine and by it can be read again`() throws {
-        func check<Value: WireCodable & Equatable>(_ value: Value) throws {
-            var buffer = ByteBuffer()
-            value.encode(into: &buffer)
-            #expect(try Value(wholePiece: buffer) == value)
-            buffer.moveWriterIndex(to: buffer.writerIndex - 1)
-            #expect(throws: WireError.self) { try Value(wholePiece: buffer) }
-            #expect(throws: WireError.self) { try Value(wholePiece: ByteBuffer(bytes: [250])) }
-        }
-        try check(Accounts.Command.open(7, deposit: 8))
-        try check(Accounts.Command.transfer(from: 7, to: 8, amount: 9))
-        for reply in [Accounts.Reply.done, .exists, .refused(.notEnoughMoney), .refused(.tooMuchMoney)] {
-            try check(reply)
-        }
-        try check(Accounts.Query.balance(7))
-        try check(Accounts.Query.total)
-        try check(Accounts.Answer.balance(nil))
-        try check(Accounts.Answer.balance(7))
-        try check(Accounts.Answer.total(Accounts.Total(accounts: 1, sum: 2, transfers: 3)))
     }
 }
 

@@ -1,6 +1,5 @@
 import Accounts
-import FlotillaClient
-import FlotillaWire
+import Flotilla
 import Foundation
 import Testing
 
@@ -8,20 +7,18 @@ import Testing
 @Suite(.serialized, .withoutCertificates("its node takes no certificates"))
 struct BankTests {
     @Test func `no money is lost or made while leaders die, and the tellers know of every transfer`() async throws {
-        try await LocalCluster.with(3, program: "BankNode") { cluster in
-            let client = try await cluster.client(timeout: .seconds(60))
-            let name = try ClusterName("bank")
-            _ = try await client.startCluster(name, machine: "bank", nodes: cluster.names)
-            let bank = client.cluster(name, of: Accounts.self)
-            let report = try await ProgramProcess.Group.with(in: cluster.directory) { programs in
+        try await StoreHosts.with(3, running: "BankNode") { hosts in
+            let bank = try await bank(of: hosts)
+            let report = try await ProgramProcess.Group.with(in: hosts.directory) { programs in
                 let tellers = try programs.start(
-                    "Bank", [cluster.endpointList, "--tellers", "6", "--accounts", "10", "--seconds", "600"])
+                    "Bank", [hosts.endpointList, "--tellers", "6", "--accounts", "10", "--seconds", "600"])
                 for _ in 0..<2 {
                     try await transfersGoOn(in: bank)
-                    let leader = try await leaderNode(of: bank)
-                    try await cluster[leader].killed()
+                    let leader = try hosts.host(named: try await leaderNode(of: bank))
+                    try await hosts.end(leader, by: SIGKILL)
                     try await transfersGoOn(in: bank)
-                    try await cluster.restart(leader)
+                    try hosts.start(leader)
+                    try await hosts.waitForMembers(of: bank)
                 }
                 try await transfersGoOn(in: bank)
                 tellers.signal(SIGINT)
@@ -31,31 +28,32 @@ struct BankTests {
             #expect(report.figures["unknown"] == 0 && report.figures["sum"] == 10_000, "\(report.figures)")
             #expect(report.figures["refused"] != 0 && report.figures["audits"] != 0, "\(report.figures)")
             try await check(report, against: bank)
-            try await cluster.killAndRestartAll()
+            try await hosts.killAndRestartAll()
             try await check(report, against: bank)
-            await client.shutdown()
         }
     }
 
     @Test func `whoever counts other money than there was says so and fails`() async throws {
-        try await LocalCluster.with(1, program: "BankNode") { cluster in
-            let client = try await cluster.client()
-            let name = try ClusterName("bank")
-            _ = try await client.startCluster(name, machine: "bank", nodes: cluster.names)
-            let bank = client.cluster(name, of: Accounts.self)
-            try await ProgramProcess.Group.with(in: cluster.directory) { programs in
-                let tellers = try programs.start("Bank", [cluster.endpointList, "--seconds", "600"])
+        try await StoreHosts.with(1, running: "BankNode") { hosts in
+            let bank = try await bank(of: hosts)
+            try await ProgramProcess.Group.with(in: hosts.directory) { programs in
+                let tellers = try programs.start("Bank", [hosts.endpointList, "--seconds", "600"])
                 try await transfersGoOn(in: bank)
                 // Money that nobody has moved.
                 #expect(try await bank.process(.open(1_000, deposit: 1)).reply == .done)
                 #expect(try await tellers.ended() == 1)
                 #expect(tellers.printed.contains("wrong\tthe sum was 20000, and 20001 later"), "\(tellers.printed)")
             }
-            await client.shutdown()
         }
     }
 
     // MARK: What the bank says
+
+    private func bank(of hosts: StoreHosts) async throws -> ClusterClient<Accounts> {
+        let bank = try hosts.client.cluster("bank", of: Accounts.self)
+        try await hosts.waitForMembers(of: bank)
+        return bank
+    }
 
     private func total(of bank: ClusterClient<Accounts>) async throws -> Accounts.Total {
         guard case .total(let total) = try await bank.query(.total) else { throw EndToEndError("no total") }

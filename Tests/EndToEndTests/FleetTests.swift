@@ -84,8 +84,12 @@ import Testing
         try await LocalCluster.with(1) { cluster in
             let address = "127.0.0.1:\(cluster["n1"].port)"
             let directory = cluster.directory.appending(path: "taken").path(percentEncoded: false)
-            for program in ["BankNode", "SeatsNode"] {
-                let ran = try await run(program, ["n2", address, "\(directory)-\(program)"])
+            let nodes = [
+                "BankNode": ["--at", address, "--among", address, "--data", "\(directory)-bank"],
+                "SeatsNode": ["n2", address, "\(directory)-seats"],
+            ]
+            for (program, arguments) in nodes {
+                let ran = try await run(program, arguments)
                 #expect(ran.status == 1 && ran.error.contains("\(cluster["n1"].port)"), "\(program): \(ran.error)")
                 #expect(!ran.error.contains("Program crashed") && !ran.error.contains("Fatal error"))
             }

@@ -27,7 +27,7 @@ import Testing
                 try await work.goesOn()
                 // Whoever leads now knows who owns the lock and who waits.
                 let holder = try await locks.holder(of: "leader")
-                #expect(holder?.waiting == 2)
+                #expect(holder?.name == "w1" && holder?.waiting == 2)
                 #expect(try work.lines.last?.token == holder?.token.rawValue)
                 try await cluster.restart(leader)
                 try await work.goesOn()
@@ -75,9 +75,9 @@ import Testing
         _ names: [String] = ["w1", "w2", "w3"], on nodes: Int = 3, after content: String = "",
         _ body: (LocalCluster, FlotillaClient, Work, [String: ProgramProcess]) async throws -> Void
     ) async throws {
-        try await LocalCluster.with(nodes, flags: ["--session-lease-seconds", "10"]) { cluster in
+        try await LocalCluster.with(nodes) { cluster in
             let client = try await cluster.client(timeout: .seconds(60))
-            let locks = try await client.createLocks("locks", on: cluster.names.map(\.description))
+            let locks = try await client.create("locks", of: Locks.self, on: cluster.names.map(\.description))
             let work = Work(file: cluster.directory.appending(path: "work"))
             try Data(content.utf8).write(to: work.file)
             try await ProgramProcess.Group.with(in: cluster.directory) { programs in

@@ -55,7 +55,7 @@ final class NodeProcess: Sendable {
     private let process: Mutex<Process>
 
     /// The nodes of the examples, which take no flags.
-    private static let examples = ["SeatsNode", "BankNode"]
+    private static let examples = ["SeatsNode"]
 
     /// Starts a node whose standard output and error go to files in `directory`.
     ///

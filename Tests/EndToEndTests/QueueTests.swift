@@ -58,8 +58,8 @@ import Testing
             func jobs(_ arguments: String...) async throws -> ToolResult {
                 try await run("Jobs", [cluster.endpointList] + arguments)
             }
-            let started = try await jobs("start", "n1", "n2", "n3")
-            #expect(started.status == 0 && started.output.hasSuffix("leads\n"), "\(started.error)")
+            let started = try await jobs("start")
+            #expect(started.status == 0 && started.output.hasSuffix("is ready\n"), "\(started.error)")
             var files: [String] = []
             for number in 1...5 {
                 let file = cluster.directory.appending(path: "file \(number)").path(percentEncoded: false)
@@ -70,13 +70,19 @@ import Testing
             let added = try await run("Jobs", [cluster.endpointList, "add"] + files)
             #expect(added.output.split(separator: "\n").count == 6)
             let again = try await jobs("add", files[0])
-            #expect(again.output.contains("waits already"))
-            let worked = try await jobs("work", "1")
-            #expect(worked.status == 0, "\(worked.error)")
-            for number in 1...5 { #expect(worked.output.contains("\(number) words")) }
-            #expect(worked.output.contains("can't be read"))
-            let rest = try await jobs("work", "1")
-            #expect(rest.output == "", "nothing is left")
+            #expect(again.output.contains("added before"))
+            try await ProgramProcess.Group.with(in: cluster.directory) { programs in
+                let worker = try programs.start("Jobs", [cluster.endpointList, "work"])
+                _ = try await eventually("nothing is left") {
+                    let status = try await cluster.command("queue status --cluster words")
+                    return status.output.hasPrefix("ready\t0\nheld\t0\n") ? true : nil
+                }
+                worker.signal(SIGTERM)
+                #expect(try await worker.ended() == 0, "\(worker.printed)")
+                for result in (1...5).map({ "\($0) words" }) + ["can't be read"] {
+                    #expect(worker.printed.ranges(of: result).count == 1, "\(worker.printed)")
+                }
+            }
             let dead = try await flotilla("queue", "dead", "--cluster", "words", endpoints: cluster.endpointList)
             #expect(dead.output.contains("/there/is/no/such/file"))
         }

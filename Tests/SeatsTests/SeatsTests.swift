@@ -17,6 +17,14 @@ import Testing
         #expect(try hall.query(Seats.Query(seat: "A1")) == .sold)
     }
 
+    @Test func `a long name is refused, and not taken for its beginning`() throws {
+        let hall = try TestCluster(of: Seats.self)
+        let (anna, longest) = (try hall.openSession(), String(repeating: "A", count: Limits.nameBytes))
+        #expect(try hall.process(.hold(longest + "1"), in: anna) == .refused)
+        #expect(try hall.process(.hold(longest), in: anna) == .done)
+        #expect(try hall.query(Seats.Query(seat: longest + "1")) == .free)
+    }
+
     @Test func `a seat that nobody buys is free after a minute, whoever leads by then`() throws {
         let hall = try TestCluster(of: Seats.self)
         let anna = try hall.openSession()
@@ -67,7 +75,7 @@ import Testing
     @Test func `a snapshot of version 0 is read, and written as it was`() throws {
         var bytes = ByteBuffer()
         bytes.writeList([("A1", SessionID(5)), ("A2", SessionID(0))]) { buffer, seat in
-            buffer.writeText(seat.0)
+            buffer.writeWholeText(seat.0)
             seat.1.encode(into: &buffer)
         }
         var reader = WireReader(bytes)

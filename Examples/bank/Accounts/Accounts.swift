@@ -1,12 +1,12 @@
+import FlotillaCoding
 import FlotillaMachine
 import FlotillaWire
-import NIOCore
 
 /// The accounts of a bank. Money comes in when an account is opened; after that it is only moved from one account to
 /// another, so the sum of all balances says whether anything was done twice, by half, or not at all.
 ///
 /// The machine does nothing against a transfer that is sent twice: the client's session sees to that.
-public struct Accounts: StateMachine, WireCodable {
+public struct Accounts: CodableMachine {
     /// How many accounts there may be, so that a snapshot of all of them is a small one.
     public static let accountsMax = 100_000
 
@@ -33,7 +33,7 @@ public struct Accounts: StateMachine, WireCodable {
         }
     }
 
-    /// Whoever opens an account again finds it there: he may not know whether he has done it before.
+    /// Whoever opens an account again finds it there: they may not know whether they have done it before.
     private mutating func open(_ account: UInt32, _ deposit: UInt64) -> Reply {
         guard balances[account] == nil else { return .exists }
         guard balances.count < Self.accountsMax else { return .refused(.tooManyAccounts) }
@@ -70,32 +70,5 @@ public struct Accounts: StateMachine, WireCodable {
     /// How many accounts and transfers there are.
     public var overview: [NamedValue] {
         [NamedValue("bank_accounts", UInt64(balances.count)), NamedValue("bank_transfers_total", transfers)]
-    }
-
-    // MARK: The whole state, for snapshots
-
-    /// The number of transfers, and each account with its balance. Equal states must give equal bytes, so the accounts
-    /// are written in the order of their numbers.
-    public func encode(into buffer: inout ByteBuffer) {
-        buffer.writeLittle(transfers)
-        buffer.writeList(balances.sorted { $0.key < $1.key }) { buffer, account in
-            buffer.writeLittle(account.key)
-            buffer.writeLittle(account.value)
-        }
-    }
-
-    /// Reads the whole state.
-    ///
-    /// - Throws: `WireError` for bytes that are none: an account that stands there twice, or too much money.
-    public init(from reader: inout WireReader) throws(WireError) {
-        transfers = try reader.integer()
-        let accounts = try reader.list(limit: Self.accountsMax) { (reader) throws(WireError) -> (UInt32, UInt64) in
-            (try reader.integer(), try reader.integer())
-        }
-        for (account, balance) in accounts {
-            guard case .done = open(account, balance) else {
-                throw WireError(.malformed, "account \(account) stands twice in a snapshot, or there is too much money")
-            }
-        }
     }
 }

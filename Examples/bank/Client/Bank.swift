@@ -1,7 +1,6 @@
 import Accounts
 import ArgumentParser
-import FlotillaClient
-import FlotillaWire
+import Flotilla
 import Foundation
 import UnixSignals
 
@@ -41,7 +40,7 @@ struct Bank: AsyncParsableCommand {
     func run() async throws {
         let clients = try await connect(tellers + 1)
         do {
-            let banks = try clients.map { $0.cluster(try ClusterName(cluster), of: Accounts.self) }
+            let banks = try clients.map { try $0.cluster(cluster, of: Accounts.self) }
             let books = try await business(of: banks[0], tellers: banks.dropFirst())
             for client in clients { await client.shutdown() }
             print(books.report)
@@ -54,13 +53,12 @@ struct Bank: AsyncParsableCommand {
 
     /// Each client has a session of its own, as if each were a process of its own.
     private func connect(_ count: Int) async throws -> [FlotillaClient] {
-        let addresses = try endpoints.split(separator: ",").map { try NodeAddress(String($0)) }
         var configuration = ClientConfiguration()
         // Longer than a cluster is without a leader: within it, the client finds out what became of a command.
         configuration.timeout = .seconds(60)
         var clients: [FlotillaClient] = []
         for _ in 0..<count {
-            clients.append(try await FlotillaClient.connect(to: addresses, configuration: configuration))
+            clients.append(try await FlotillaClient.connect(to: endpoints, configuration: configuration))
         }
         return clients
     }
@@ -68,7 +66,7 @@ struct Bank: AsyncParsableCommand {
     private func business(
         of bank: ClusterClient<Accounts>, tellers: ArraySlice<ClusterClient<Accounts>>
     ) async throws -> Books {
-        for account in 1...accounts { _ = try await bank.process(.open(account, deposit: Self.deposit)) }
+        for account in 1...accounts { try await bank.process(.open(account, deposit: Self.deposit)) }
         let before = try await Statement(of: 1...accounts, in: bank)
         let hours = OpeningHours()
         async let closed: Void = hours.close(after: .seconds(seconds))

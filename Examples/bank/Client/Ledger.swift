@@ -2,7 +2,7 @@
 struct Ledger {
     /// How many were done.
     private(set) var done: UInt64 = 0
-    /// How many were refused because the money was not there.
+    /// How many were refused.
     var refused: UInt64 = 0
     /// Of how many it is not known.
     var unknown: UInt64 = 0

@@ -1,6 +1,5 @@
 import Accounts
-import FlotillaClient
-import FlotillaWire
+import Flotilla
 
 /// What the bank says of its accounts while nobody moves money.
 struct Statement {

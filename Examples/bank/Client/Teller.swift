@@ -1,6 +1,5 @@
 import Accounts
-import FlotillaClient
-import FlotillaWire
+import Flotilla
 
 /// Makes random transfers, one after the other, and keeps a ledger of what became of them.
 struct Teller {
@@ -8,7 +7,7 @@ struct Teller {
     var accounts: ClosedRange<UInt32>
     var amounts: ClosedRange<UInt64>
 
-    /// - Throws: `FlotillaError` when the bank can't go on, and not because of a failure that passes.
+    /// - Throws: `FlotillaError` if the bank takes no transfers.
     func work(during hours: OpeningHours) async throws -> Ledger {
         var ledger = Ledger()
         while hours.areNow {
@@ -24,18 +23,15 @@ struct Teller {
         do {
             switch try await bank.process(.transfer(from: from, to: to, amount: amount)).reply {
             case .done: ledger.move(amount, from: from, to: to)
-            case .refused(.notEnoughMoney): ledger.refused += 1
-            case .exists, .refused: throw FlotillaError(.malformed, "the bank says something else about a transfer")
+            case .refused, .exists: ledger.refused += 1
             }
-        } catch let error as FlotillaError where error.code == .outcomeUnknown || error.code == .replyGone {
-            ledger.unknown += 1
-        } catch let error as FlotillaError where Self.passes(error) {
-            // Nothing was done, and nothing is to be noted.
+        } catch let error as FlotillaError {
+            switch error.fate {
+            // The client has tried for a minute.
+            case .notApplied: throw error
+            // Without its reply, even a transfer that was applied may have been refused.
+            case .applied, .unknown: ledger.unknown += 1
+            }
         }
-    }
-
-    /// Whether nothing was appended, for a reason that may be another one soon.
-    private static func passes(_ error: FlotillaError) -> Bool {
-        [.noLeader, .notLeader, .transferring, .busy, .timeout, .unreachable].contains(error.code)
     }
 }

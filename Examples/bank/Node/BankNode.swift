@@ -1,44 +1,20 @@
 import Accounts
-import FlotillaMachine
-import FlotillaNode
-import FlotillaWire
-import Foundation
+import ArgumentParser
+import FlotillaEmbedded
 import Logging
 import ServiceLifecycle
 import UnixSignals
 
-/// A node that has the machine `bank`.
-///
-///     bank-node NAME HOST:PORT DIRECTORY [PEER=HOST:PORT …]
+/// One of the processes that keep the accounts, in a cluster with the name `bank`.
 @main
-struct BankNode {
-    static func main() async {
-        let arguments = CommandLine.arguments.dropFirst()
-        guard arguments.count >= 3 else {
-            print("usage: bank-node NAME HOST:PORT DIRECTORY [PEER=HOST:PORT …]")
-            exit(2)
-        }
-        do { try await run(arguments) } catch {
-            FileHandle.standardError.write(Data("bank-node: \(error)\n".utf8))
-            exit(1)
-        }
-    }
+struct BankNode: AsyncParsableCommand {
+    @Option(help: "HOST:PORT of this node.") var at: String
+    @Option(parsing: .upToNextOption, help: "HOST:PORT of all nodes.") var among: [String]
+    @Option(help: "The directory for this node's data.") var data: String
 
-    private static func run(_ arguments: ArraySlice<String>) async throws {
-        let (name, address, directory) = (arguments[1], arguments[2], arguments[3])
-        let peers = try arguments.dropFirst(3).map { peer in
-            let parts = peer.split(separator: "=", maxSplits: 1).map(String.init)
-            return (name: try NodeName(parts[0]), address: try NodeAddress(parts.last ?? ""))
-        }
-        let configuration = NodeConfiguration(
-            name: try NodeName(name), listen: try NodeAddress(address), dataDirectory: directory, peers: peers)
-        var machines = MachineRegistry()
-        machines.register(Accounts.self, as: "bank")
-        let node = FlotillaNode(configuration: configuration, machines: machines) { address in
-            FileHandle.standardOutput.write(Data("ready \(name) \(address)\n".utf8))
-        }
-        let services = ServiceGroup(
-            services: [node], gracefulShutdownSignals: [.sigterm, .sigint], logger: node.logger)
-        try await services.run()
+    func run() async throws {
+        let store = try StoreService(at: at, among: among, in: data, id: "bank", of: Accounts.self)
+        let logger = Logger(label: "bank")
+        try await ServiceGroup(services: [store], gracefulShutdownSignals: [.sigterm, .sigint], logger: logger).run()
     }
 }

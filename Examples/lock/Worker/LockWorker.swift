@@ -1,6 +1,8 @@
 import ArgumentParser
 import Flotilla
 import Foundation
+import Logging
+import ServiceLifecycle
 import UnixSignals
 
 /// One of several workers of which only the one that is elected does the work: it appends lines to a file that all of them
@@ -40,28 +42,18 @@ struct LockWorker: AsyncParsableCommand {
         // For nodes that ask for certificates.
         configuration.certsDirectory = ProcessInfo.processInfo.environment["FLOTILLA_CERTS_DIR"]
         let client = try await FlotillaClient.connect(to: endpoints, configuration: configuration)
-        do { try await work(with: try client.locks(cluster)) } catch {
-            await client.shutdown()
-            throw error
-        }
-        // It ends the session, and so the next leads at once.
-        await client.shutdown()
+        // On a signal the services end in reverse order: the worker gives its lock back, so the next leads at once.
+        let services: [any Service] = [client, ClosureService { try await standForElection(through: client) }]
+        let logger = Logger(label: name)
+        try await ServiceGroup(services: services, gracefulShutdownSignals: [.sigint, .sigterm], logger: logger).run()
     }
 
-    /// Works until SIGINT or SIGTERM comes.
-    private func work(with locks: LockCluster) async throws {
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask {
-                for await _ in await UnixSignalsSequence(trapping: .sigint, .sigterm) { return }
-            }
-            group.addTask {
-                try await locks.lead(election) { token in
-                    say("\(name) leads with token \(token)")
-                    try await append(with: token)
-                }
-            }
-            try await group.next()
-            group.cancelAll()
+    private func standForElection(through client: FlotillaClient) async throws {
+        // If this process dies or stands still, the next leads when the lease is over.
+        let locks = try await client.create(cluster, of: Locks.self, lease: .seconds(10))
+        try await locks.lead(election, as: name) { token in
+            say("\(name) leads with token \(token)")
+            try await append(with: token)
         }
     }
 

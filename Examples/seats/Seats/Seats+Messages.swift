@@ -17,12 +17,12 @@ extension Seats {
                 case .release(let seat): (3, seat)
                 }
             buffer.writeLittle(tag)
-            buffer.writeText(seat)
+            buffer.writeWholeText(seat)
         }
 
         public init(from reader: inout WireReader) throws(WireError) {
             let tag: UInt8 = try reader.integer()
-            let seat = try reader.string()
+            let seat = try reader.wholeText()
             switch tag {
             case 1: self = .hold(seat)
             case 2: self = .buy(seat)
@@ -43,8 +43,8 @@ extension Seats {
     public struct Query: WireCodable, Equatable {
         public var seat: String
         public init(seat: String) { self.seat = seat }
-        public func encode(into buffer: inout ByteBuffer) { buffer.writeText(seat) }
-        public init(from reader: inout WireReader) throws(WireError) { seat = try reader.string() }
+        public func encode(into buffer: inout ByteBuffer) { buffer.writeWholeText(seat) }
+        public init(from reader: inout WireReader) throws(WireError) { seat = try reader.wholeText() }
     }
 
     public enum Answer: WireCodable, Equatable {
@@ -76,8 +76,8 @@ extension Seats {
     public struct Expired: WireCodable, Equatable {
         public var seat: String
         public init(seat: String) { self.seat = seat }
-        public func encode(into buffer: inout ByteBuffer) { buffer.writeText(seat) }
-        public init(from reader: inout WireReader) throws(WireError) { seat = try reader.string() }
+        public func encode(into buffer: inout ByteBuffer) { buffer.writeWholeText(seat) }
+        public init(from reader: inout WireReader) throws(WireError) { seat = try reader.wholeText() }
     }
 
     public typealias Message = Expired

@@ -28,6 +28,8 @@ public struct Seats: StateMachine, WireCodable {
         guard let session = context.session else { return .refused }
         switch command {
         case .hold(let name):
+            // The seat gives its name to a timer, and those names have a limit.
+            guard name.utf8.count <= Limits.nameBytes else { return .refused }
             guard seats[name] == nil, seats.count < Self.seatsMax else { return .refused }
             let end = context.machineVersion >= 1 ? context.time.advanced(by: Self.patience) : nil
             seats[name] = .held(session, until: end)
@@ -96,7 +98,7 @@ public struct Seats: StateMachine, WireCodable {
     /// written as it did: older code may read it.
     public func encode(into buffer: inout ByteBuffer) {
         buffer.writeList(seats.sorted { $0.key < $1.key }) { buffer, entry in
-            buffer.writeText(entry.key)
+            buffer.writeWholeText(entry.key)
             switch entry.value {
             case .sold: SessionID(0).encode(into: &buffer)
             case .held(let session, nil): session.encode(into: &buffer)
@@ -110,7 +112,7 @@ public struct Seats: StateMachine, WireCodable {
 
     public init(from reader: inout WireReader) throws(WireError) {
         let entries = try reader.list(limit: Self.seatsMax) { (reader) throws(WireError) -> (String, Seat) in
-            let (name, session) = (try reader.string(), try SessionID(from: &reader))
+            let (name, session) = (try reader.wholeText(), try SessionID(from: &reader))
             guard session == Self.timed else {
                 return (name, session == SessionID(0) ? .sold : .held(session, until: nil))
             }
