@@ -36,7 +36,7 @@ struct ShopTests {
             #expect(try await ask(other, "POST", "shops/ben/stock/fig?count=1") == (200, "1\n"))
             try await hasShipped(orders, at: other)
 
-            // All die, with an order that nobody has worked on yet.
+            // All die right after an order.
             try await order(at: other)
             try await hosts.killAndRestartAll()
             for host in 0..<3 { try await serves(host) }

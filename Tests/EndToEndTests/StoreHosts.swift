@@ -80,7 +80,7 @@ final class StoreHosts {
 
     /// Kills all processes at once and starts them again.
     func killAndRestartAll() async throws {
-        for process in processes.values { process.signal(SIGKILL) }
+        for process in processes.values where process.isRunning { process.signal(SIGKILL) }
         for process in processes.values { try await process.ended() }
         for host in addresses.indices { try start(host) }
     }
