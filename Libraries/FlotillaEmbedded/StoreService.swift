@@ -31,6 +31,8 @@ public final class StoreService: Service {
     let founder: StoreFounder
     /// Whether `reset` has deleted the node's store.
     let wasReset = Atomic(false)
+    /// Why the node can't have the store, once that has ended the service.
+    private let refusal = Mutex<(any Error)?>(nil)
     private let machines: MachineRegistry
 
     /// Creates a node. Call `run`, or have a `ServiceGroup` call it.
@@ -170,11 +172,16 @@ public final class StoreService: Service {
                 running.cancel()
                 return false
             }
-            group.addTask { [node, founder] in
+            group.addTask { [self] in
                 // If the node can't serve, the first task throws the reason.
                 guard (try? await node.address()) != nil else { return false }
                 do { try await founder.run() } catch is CancellationError {
                     // The service ends before the node has the store.
+                } catch {
+                    // Before the node stops: other services see that first, and their errors would hide this one.
+                    founder.logger.error("\(error)")
+                    refusal.withLock { $0 = error }
+                    throw error
                 }
                 return false
             }
@@ -205,7 +212,7 @@ public final class StoreService: Service {
         var nextReport = ContinuousClock.now + .seconds(10)
         while true {
             // Throws once the node has ended.
-            _ = try await node.address()
+            do { _ = try await node.address() } catch { throw refusal.withLock { $0 } ?? error }
             let obstacle: String?
             do { obstacle = try await client.obstacleToServing(id, at: founder.door, target: &target) } catch let error
                 as FlotillaError

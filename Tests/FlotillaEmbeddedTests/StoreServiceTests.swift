@@ -108,8 +108,10 @@ import Testing
             #expect(try await counter.cluster(of: Counter.self).value() == 0)
             running.cancel()
             try await running.value
-            await #expect { try await service("kv").run() } throws: {
-                "\($0)".contains("has the machine counter, and not kv")
+            let wrong = try service("kv")
+            let refused = Task { try await wrong.run() }
+            for wait in [{ try await refused.value }, wrong.waitForLeader] {
+                await #expect(performing: wait, throws: { "\($0)".contains("has the machine counter, and not kv") })
             }
         }
     }
