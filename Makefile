@@ -151,7 +151,7 @@ chaos: ## kills nodes of three under load for ten minutes; nothing acknowledged 
 	ops/build-tests
 	FLOTILLA_CHAOS_SECONDS=$${FLOTILLA_CHAOS_SECONDS:-600} ops/run-tests --filter ChaosTests
 
-soak: ## operators change a fleet with faults for half an hour; every answer must be true (FLOTILLA_SOAK_SECONDS=1800)
+soak: ## operators, lock holders and queue workers under faults for half an hour (FLOTILLA_SOAK_SECONDS=1800)
 	ops/need-packages $(LIBRARIES)
 	ops/build-tests
 	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} ops/run-tests --filter SoakTests

@@ -314,9 +314,12 @@ let testTargets: [Target] = [
             "FlotillaSimulateCommand", "TrapNode", "Jobs", "Seats", "SeatsNode", "Accounts", "Bank", "BankNode",
             "ShopServer", "NextShop", "FlotillaCoding",
             "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", "TenantHost", nioCore, nioPosix,
+            "LeaseUser",
         ]),
     // A program with a node in its process, for the soak test.
     program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
+    // A program that holds locks or works on a queue, for the soak test.
+    program("LeaseUser", in: "Tests/LeaseUser", ["Flotilla", lifecycle, logging, signals]),
     // A node whose machine ends its process, for the tests of what follows from that.
     program(
         "TrapNode", in: "Tests/TrapNode",

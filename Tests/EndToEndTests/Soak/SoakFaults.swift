@@ -29,7 +29,8 @@ import Foundation
         }
     }
 
-    private func strike() async throws {
+    /// Draws a fault, and returns when it is over.
+    func strike() async throws {
         let free = stage.nodes.shuffled(using: &random).filter { !$0.isHeld }
         switch Int.random(in: 0..<20, using: &random) {
         case 0: try await stage.run(free.map { fault(.kill, of: $0, for: .zero, .fromAll) })

@@ -5,13 +5,21 @@ import Synchronization
 
 /// Relays on loopback, one in front of each node. A node advertises the port of its relay.
 ///
-/// A relay reads the hello of each connection, which names the dialler. So a cut holds in both directions.
+/// A relay reads the hello of each connection, which names the dialler. So a cut holds whoever has dialled.
 final class SoakNetwork: Sendable {
     /// Whom a node can't reach.
-    enum Cut: CaseIterable {
+    enum Cut {
         /// The other nodes. Its clients stay, and must not get old data.
         case fromNodes
         case fromAll
+        /// The other nodes, but it still hears them. So its leaders learn late that they are deposed.
+        case outgoing
+    }
+
+    /// Which way bytes go on a connection.
+    enum Direction {
+        case fromDialler
+        case toDialler
     }
 
     private struct Connection {
@@ -20,8 +28,10 @@ final class SoakNetwork: Sendable {
         let relay: UInt16
         /// The relay of the node that has dialled; `nil` for a client.
         let origin: UInt16?
-        /// Whether bytes were dropped. Then the connection carries no more, and is closed when the cut ends.
-        var hasLostBytes = false
+        /// The number in a client's hello; `nil` for a node.
+        let client: UInt64?
+        /// Where bytes were dropped. The connection carries no more that way, and is closed when the cut ends.
+        var broken: Set<Direction> = []
     }
 
     private struct State {
@@ -29,10 +39,19 @@ final class SoakNetwork: Sendable {
         var cuts: [UInt16: Cut] = [:]
         var diversions: [UInt16: (port: UInt16, dials: Int)] = [:]
         var connections: [ObjectIdentifier: Connection] = [:]
+        /// The clients that have dialled a relay.
+        var clients: Set<UInt64> = []
+        /// The only relays that some clients reach.
+        var confinements: [UInt64: Set<UInt16>] = [:]
 
-        func isCut(_ connection: Connection) -> Bool {
-            guard let origin = connection.origin else { return cuts[connection.relay] == .fromAll }
-            return cuts[connection.relay] != nil || cuts[origin] != nil
+        func isCut(_ connection: Connection, _ direction: Direction) -> Bool {
+            let relay = connection.relay
+            guard let origin = connection.origin else {
+                return cuts[relay] == .fromAll
+                    || connection.client.flatMap { confinements[$0] }?.contains(relay) == false
+            }
+            let (sender, receiver) = direction == .fromDialler ? (origin, relay) : (relay, origin)
+            return cuts[sender] != nil || (cuts[receiver] ?? .outgoing) != .outgoing
         }
     }
 
@@ -53,13 +72,31 @@ final class SoakNetwork: Sendable {
         return UInt16(port)
     }
 
-    /// Drops all bytes to and from a node, as a broken cable does. Nobody sees a connection close.
+    /// Drops the bytes of a node, as a broken cable does. Nobody sees a connection close.
     func cut(_ relay: UInt16, _ cut: Cut) { state.withLock { $0.cuts[relay] = cut } }
 
     func reconnect(_ relay: UInt16) {
+        state.withLock { $0.cuts[relay] = nil }
+        closeBrokenConnections()
+    }
+
+    /// The numbers of all clients that have dialled a relay.
+    var clients: Set<UInt64> { state.withLock { $0.clients } }
+
+    /// Drops all bytes between a client and the other relays.
+    func confine(_ client: UInt64, to relays: Set<UInt16>) { state.withLock { $0.confinements[client] = relays } }
+
+    /// Lets all clients reach all relays again.
+    func endConfinements() {
+        state.withLock { $0.confinements = [:] }
+        closeBrokenConnections()
+    }
+
+    /// Closes the connections that have lost bytes and are not cut any more.
+    private func closeBrokenConnections() {
         let broken = state.withLock { state in
-            state.cuts[relay] = nil
-            return state.connections.values.filter { $0.hasLostBytes && !state.isCut($0) }
+            state.connections.values.filter { connection in connection.broken.contains { !state.isCut(connection, $0) }
+            }
         }
         for connection in broken { connection.dialler.close(promise: nil) }
     }
@@ -87,8 +124,11 @@ final class SoakNetwork: Sendable {
     func admit(_ dialler: any Channel, with hello: Hello, to target: UInt16) -> UInt16? {
         guard let relay = dialler.localAddress?.port.map(UInt16.init) else { return nil }
         let origin: UInt16? = if case .peer(let node, _, _) = hello.role { node.address.port } else { nil }
+        let client: UInt64? = if case .client(let number) = hello.role { number } else { nil }
         return state.withLock { state in
-            state.connections[ObjectIdentifier(dialler)] = Connection(dialler: dialler, relay: relay, origin: origin)
+            state.connections[ObjectIdentifier(dialler)] = Connection(
+                dialler: dialler, relay: relay, origin: origin, client: client)
+            if let client { state.clients.insert(client) }
             guard let diversion = state.diversions[relay] else { return target }
             guard origin != nil else { return nil }
             state.diversions[relay] = (diversion.port, diversion.dials + 1)
@@ -96,13 +136,13 @@ final class SoakNetwork: Sendable {
         }
     }
 
-    /// Whether the next bytes of a connection arrive, in either direction.
-    func carries(_ dialler: any Channel) -> Bool {
+    /// Whether the next bytes of a connection arrive.
+    func carries(_ dialler: any Channel, _ direction: Direction) -> Bool {
         state.withLock { state in
             let key = ObjectIdentifier(dialler)
-            guard let connection = state.connections[key], !connection.hasLostBytes else { return false }
-            guard state.isCut(connection) else { return true }
-            state.connections[key]?.hasLostBytes = true
+            guard let connection = state.connections[key], !connection.broken.contains(direction) else { return false }
+            guard state.isCut(connection, direction) else { return true }
+            state.connections[key]?.broken.insert(direction)
             return false
         }
     }

@@ -67,7 +67,7 @@ final class SoakRelay: ChannelInboundHandler {
 
     private func passOn(from dialler: any Channel) {
         guard let node else { return }
-        if network.carries(dialler) { node.writeAndFlush(waiting, promise: nil) }
+        if network.carries(dialler, .fromDialler) { node.writeAndFlush(waiting, promise: nil) }
         waiting = ByteBuffer()
     }
 
@@ -84,11 +84,11 @@ final class SoakRelay: ChannelInboundHandler {
         }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-            if network.carries(dialler) { dialler.writeAndFlush(Self.unwrapInboundIn(data), promise: nil) }
+            if network.carries(dialler, .toDialler) { dialler.writeAndFlush(Self.unwrapInboundIn(data), promise: nil) }
         }
 
         func channelInactive(context: ChannelHandlerContext) {
-            if network.carries(dialler) { dialler.close(promise: nil) }
+            if network.carries(dialler, .toDialler) { dialler.close(promise: nil) }
         }
     }
 }

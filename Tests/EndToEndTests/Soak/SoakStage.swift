@@ -64,9 +64,10 @@ import Foundation
         return client
     }
 
-    func startProgram(_ name: String, _ arguments: [String]) throws -> ProgramProcess {
-        let process = try ProgramProcess(name, arguments, directory: directory)
-        programs.append((name, process))
+    /// - Parameter name: the name of its log, if that is not the program's.
+    func startProgram(_ program: String, _ arguments: [String], named name: String? = nil) throws -> ProgramProcess {
+        let process = try ProgramProcess(program, arguments, directory: directory)
+        programs.append((name ?? program, process))
         return process
     }
 

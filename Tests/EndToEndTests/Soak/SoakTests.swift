@@ -37,4 +37,22 @@ import Testing
             #expect(stage.journal.successes(of: "new tenant") >= Self.leastSuccesses)
         }
     }
+
+    @Test func `a lock has one holder, and no job is done twice without a failure`() async throws {
+        try await SoakStage.with("leases") { stage in
+            let applications = try await SoakApplications(on: stage)
+            let faults = SoakLeaseFaults(of: applications)
+            stage.startClock()
+            try await stage.run(
+                [{ try await faults.run() }],
+                checking: [{ try applications.check() }, { try await applications.enqueueJobs() }])
+            try await applications.finish()
+            let rounds = SoakStage.seconds >= Self.longRun ? Self.leastSuccesses : 1
+            for kind in SoakLeaseFaults.Kind.allCases {
+                #expect(stage.journal.successes(of: "fault \(kind)") >= rounds, "\(kind)")
+            }
+            #expect(stage.journal.successes(of: "grant") >= 50 * rounds)
+            #expect(stage.journal.successes(of: "settle") >= 50 * rounds)
+        }
+    }
 }

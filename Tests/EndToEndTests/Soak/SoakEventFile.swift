@@ -1,0 +1,31 @@
+import Foundation
+
+/// The test's side of the file of events. All writers append, so the order of the lines is the order in time.
+final class SoakEventFile {
+    let path: String
+    private let file: FileHandle
+    private let reader: FileHandle
+    /// The beginning of a line whose end was not there yet.
+    private var rest = Data()
+
+    init(in directory: URL) throws {
+        let url = directory.appending(path: "events")
+        path = url.path()
+        let descriptor = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0o600)
+        guard descriptor >= 0 else { throw EndToEndError("\(path) can't be created: errno \(errno)") }
+        file = FileHandle(fileDescriptor: descriptor, closeOnDealloc: true)
+        reader = try FileHandle(forReadingFrom: url)
+    }
+
+    func add(_ kind: SoakEvent.Kind, of process: String) throws {
+        try file.write(contentsOf: Data("\(process) \(kind.rawValue)\n".utf8))
+    }
+
+    /// The events since the last call.
+    func takeNew() throws -> [SoakEvent] {
+        let bytes = rest + (try reader.readToEnd() ?? Data())
+        let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
+        rest = Data(lines.last ?? Data())
+        return try lines.dropLast().map { try SoakEvent(String(decoding: $0, as: UTF8.self)) }
+    }
+}
