@@ -30,7 +30,7 @@ import NIOCore
 /// above. One with a large state implements `snapshot()` and `restore(_:)`.
 ///
 /// **Threads.** Snapshots are written and restored on background threads. All other functions run on the node's event
-/// loop, where every cluster of the node waits for them, so they must be quick and never block.
+/// loop, or on a thread that it waits for. Every cluster of the node waits with it, so they must be quick and never block.
 public protocol StateMachine: Sendable {
     /// Changes the state.
     associatedtype Command: WireCodable

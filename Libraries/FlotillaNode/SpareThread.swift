@@ -2,7 +2,7 @@ import CFlotilla
 
 /// Runs code on another thread while the caller waits. If the code traps, only that thread stops.
 final class SpareThread {
-    /// A thread that has trapped keeps its stack. After so many, code is not tried any more, and a trap ends the process.
+    /// A thread that has trapped keeps its stack. After so many, code runs on the caller's thread, and a trap ends the process.
     private static let trapsMax = 1_000
 
     private final class Work {
@@ -16,10 +16,13 @@ final class SpareThread {
 
     deinit { if let spare { flotilla_stop_spare(spare) } }
 
-    /// - Returns: `false` if the code has trapped; `true` also if there is no thread to run it.
+    /// - Returns: `false` if the code has trapped.
     func survives(_ body: @escaping () -> Void) -> Bool {
         if spare == nil, traps < Self.trapsMax { spare = flotilla_start_spare() }
-        guard let spare else { return true }
+        guard let spare else {
+            body()
+            return true
+        }
         let work = Unmanaged.passRetained(Work(body))
         defer { work.release() }
         let hasEnded = flotilla_run_on_spare(

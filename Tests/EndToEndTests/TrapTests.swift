@@ -15,20 +15,23 @@ struct TrapTests {
         func answer(_ query: Int64, at context: QueryContext) -> Int64 { query }
     }
 
-    @Test(arguments: [true, false])
-    func `a query or a command that traps ends one node at most, however often it is sent`(isQuery: Bool) async throws {
+    @Test func `a query that traps ends no node, and a command that can't be read without a trap only one`()
+        async throws
+    {
         try await LocalCluster.with(3, program: "TrapNode") { cluster in
             let client = try await cluster.client(timeout: .seconds(20))
             let name = try ClusterName("picky")
             _ = try await client.startCluster(name, machine: "Picky", nodes: cluster.names)
             let picky = client.cluster(name, of: Numbers.self)
-            #expect(try await picky.process(1).reply == 1)
-            for _ in 0..<5 {
-                let error = await #expect(throws: FlotillaError.self) {
-                    if isQuery { _ = try await picky.query(13) } else { try await picky.process(13) }
-                }
+            func expectTrap(_ call: () async throws -> Void) async {
+                let error = await #expect(throws: FlotillaError.self) { try await call() }
                 #expect(error?.message.contains("traps on this") == true, "\(String(describing: error))")
             }
+            for node in cluster.names {
+                await expectTrap { _ = try await picky.query(13, on: node) }
+                #expect(try await picky.query(7, on: node) == 2)
+            }
+            for _ in 0..<5 { await expectTrap { try await picky.process(13) } }
             #expect(try await picky.process(9).reply == 3)
             #expect(try await picky.query(7) == 2)
             await client.shutdown()

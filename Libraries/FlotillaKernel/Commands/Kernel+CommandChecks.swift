@@ -75,7 +75,7 @@ extension Kernel {
     /// The positions of those commands that the machine traps on when it reads them.
     func trapping(commands: [ByteBuffer], at version: MachineVersion, of server: HostedServer) -> [Int] {
         let highest = highestVersion(of: server)
-        return trapping(among: commands, of: server) { machine, command in
+        return trapping(among: commands, of: server) { machine, _, command in
             if command.withUnsafeReadableBytes(machine.recognizes) || machine.canRead(command, at: version) { return }
             _ = machine.canRead(command, at: highest)
         }

@@ -4,34 +4,35 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A query that traps, or a command that traps when it is read, ends its node. Its client then sends it to the next node.
-/// So that this can't end a majority, a node first tries such input on another thread whenever no node can be spared.
-/// Neither changes the state, so nothing is lost if that thread never returns.
+/// Keeps traps of an application's machine from ending a majority of the nodes. A trap on the spare thread stops only that
+/// thread. Only code that does not change the state runs there, so nothing is lost if it never returns.
 ///
-/// It is not always done, because it takes two switches of threads and doubles the work.
+/// Queries always run there, because one query can reach all nodes at once. A command is read on the event loop, and a trap
+/// ends the leader's node. Its client then sends it to the next leader. So whenever no node can be spared, the leader reads
+/// commands on the spare thread first. It does not always, because that takes two switches of threads for each frame.
 extension Kernel {
-    /// Whether a server tries queries and commands before it runs them.
+    /// Whether a leader reads commands on the spare thread first.
     func mustRehearse(for server: HostedServer) -> Bool {
         guard server.mayTrap, survives != nil else { return false }
         if peers.contains(where: { !$0.isUp || $0.link == nil }) { return true }
         // The previous leader may be dying, which takes a while if it writes a backtrace or a core.
-        if server.core.role == .leader, !server.core.hasReachedAllVoters { return true }
+        if !server.core.hasReachedAllVoters { return true }
         // Of two voters, neither can be spared. With one, there is no other node that a trap could spread to.
         return server.core.configuration.members.count(where: \.isVoter) == 2
     }
 
-    /// Tries some inputs on a server's machine.
+    /// Runs a server's machine on some inputs, on the spare thread.
     ///
     /// - Returns: the positions of those that it traps on.
     func trapping(
-        among inputs: [ByteBuffer], of server: HostedServer, _ run: @escaping (HostedMachine, ByteBuffer) -> Void
+        among inputs: [ByteBuffer], of server: HostedServer, _ run: @escaping (HostedMachine, Int, ByteBuffer) -> Void
     ) -> [Int] {
         guard let survives else { return [] }
         var found: [Int] = []
         var next = 0
         func runRest(_ machine: HostedMachine) {
             while next < inputs.count {
-                run(machine, inputs[next])
+                run(machine, next, inputs[next])
                 next += 1
             }
         }
@@ -43,18 +44,40 @@ extension Kernel {
         return found
     }
 
-    /// The correlations of those queries of a frame that the machine traps on, as far as they must be tried.
-    func trappingQueries(in frame: ByteBuffer, at context: QueryContext, of server: HostedServer) -> [UInt64] {
-        guard mustRehearse(for: server) else { return [] }
-        var queries: [(correlation: UInt64, bytes: ByteBuffer)] = []
+    /// What a machine has made of a query on the spare thread.
+    enum SpareAnswer {
+        case answer(ByteBuffer)
+        case needs(PendingRead)
+        case unreadable
+        case trapped
+        /// The answers before it were too long already.
+        case notAsked
+    }
+
+    /// Has an application's machine answer the queries of a frame on the spare thread; `nil` for any other machine.
+    func spareAnswers(
+        to frame: ByteBuffer, at context: QueryContext, of server: HostedServer
+    ) -> ArraySlice<SpareAnswer>? {
+        guard server.mayTrap, survives != nil else { return nil }
+        var queries: [ByteBuffer] = []
         // It was decoded before without an error, so it can't throw now.
-        _ = try? QueryBatch.decode(frame) { correlation, query, _ in queries.append((correlation, query)) }
-        let found = trapping(among: queries.map(\.bytes), of: server) { machine, query in
+        _ = try? QueryBatch.decode(frame) { _, query, _ in queries.append(query) }
+        var answers = [SpareAnswer](repeating: .notAsked, count: queries.count)
+        var bytes = 0
+        let found = trapping(among: queries, of: server) { machine, position, query in
+            guard bytes < Self.unsentBytesMax else { return }
             var answer = ByteBuffer()
-            // A query that can't be read is refused later.
-            _ = try? machine.answer(query, at: context, into: &answer)
+            let result: SpareAnswer
+            do {
+                result = try machine.answer(query, at: context, into: &answer).map { .needs($0) } ?? .answer(answer)
+            } catch {
+                result = .unreadable
+            }
+            answers[position] = result
+            bytes += answer.readableBytes
         }
-        return found.map { queries[$0].correlation }
+        for position in found { answers[position] = .trapped }
+        return answers[...]
     }
 
     func trapped(_ server: HostedServer, on what: String) -> FlotillaError {

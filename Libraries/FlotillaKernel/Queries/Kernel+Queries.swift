@@ -170,13 +170,25 @@ extension Kernel {
         var unreadable: [UInt64] = []
         var unsent: [UInt64] = []
         var waiting: [WaitingEntryRead] = []
-        let trapping = trappingQueries(in: ticket.body, at: context, of: server)
-        if !trapping.isEmpty { reject(trapping, server: server.uid, trapped(server, on: "query"), on: link) }
+        var trapping: [UInt64] = []
+        var spare = spareAnswers(to: ticket.body, at: context, of: server)
         // It was decoded before without an error, so it can't throw now.
         _ = try? QueryBatch.decode(ticket.body) { correlation, query, _ in
-            if trapping.contains(correlation) { return }
             guard link.waitingBytes < Self.unsentBytesMax else { return unsent.append(correlation) }
-            switch evaluate(query, correlation, at: context, in: server, for: link) {
+            let evaluation: Evaluation
+            switch spare?.popFirst() {
+            case nil: evaluation = evaluate(query, correlation, at: context, in: server, for: link)
+            case .answer(let answer)?:
+                return writeAnswer(correlation, at: context, from: server, to: link) { buffer in
+                    buffer.writeImmutableBuffer(answer)
+                    return true
+                }
+            case .needs(let pending)?: evaluation = .needs(pending)
+            case .unreadable?: evaluation = .unreadable
+            case .trapped?: return trapping.append(correlation)
+            case .notAsked?: return unsent.append(correlation)
+            }
+            switch evaluation {
             case .answered: break
             case .unreadable: unreadable.append(correlation)
             case .needs(let pending):
@@ -189,6 +201,7 @@ extension Kernel {
         markDirty(link)
         reject(unsent, server: server.uid, Self.tooManyAnswers, on: link)
         reject(unreadable, server: server.uid, unreadableQuery(server), on: link)
+        if !trapping.isEmpty { reject(trapping, server: server.uid, trapped(server, on: "query"), on: link) }
         fetchEntries(for: waiting, of: server)
     }
 
