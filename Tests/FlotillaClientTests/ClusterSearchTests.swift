@@ -78,7 +78,7 @@ import Testing
                     .unreachable
                 ),
                 (ClusterSearch(holder: holder(of: bench.cluster, .lost)), .clusterExists),
-                (ClusterSearch(holder: starting), .clusterExists),
+                (ClusterSearch(holder: starting), .timeout),
             ]
             for (search, expected) in cases {
                 found.change { $0 = search }

@@ -110,9 +110,9 @@ import Testing
             try await running.value
             let wrong = try service("kv")
             let refused = Task { try await wrong.run() }
-            for wait in [{ try await refused.value }, wrong.waitForLeader] {
-                await #expect(performing: wait, throws: { "\($0)".contains("has the machine counter, and not kv") })
-            }
+            let first = await #expect(throws: FlotillaError.self) { try await refused.value }
+            let second = await #expect(throws: FlotillaError.self) { try await wrong.waitForLeader() }
+            #expect(first?.message.contains("has the machine counter, and not kv") == true && second == first)
         }
     }
 

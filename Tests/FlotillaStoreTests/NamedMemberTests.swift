@@ -42,7 +42,9 @@ import Testing
             _ = try await client.startCluster(name, machine: "counter", nodes: [names[0]], timeout: Self.patience)
             let visits = client.cluster(name, of: Counter.self)
             try await visits.process(Counter.Command(amount: 5), timeout: Self.patience)
+            async let beside: Void = visits.setMembers(Array(names[1...]), timeout: Self.patience)
             for _ in 0..<2 { try await visits.setMembers(Array(names[1...]), timeout: Self.patience) }
+            try await beside
             let members = try await visits.members(timeout: Self.patience).configuration.members
             #expect(members.filter(\.isVoter).map(\.id.node) == Array(names[1...]) && members.count == 2)
             #expect(try await visits.query(Nothing(), timeout: Self.patience) == 5)

@@ -6,6 +6,17 @@ import Testing
 
 /// Clusters that applications start by themselves.
 @Suite(.serialized, .timeLimit(.minutes(2))) struct CreationTests {
+    @Test func `a client that has deleted a cluster can delete the next one of its name`() async throws {
+        try await withNode { node, client in
+            let other = try await anotherClient(of: node)
+            for _ in 0..<2 {
+                _ = try await other.create("visits", of: Counter.self)
+                try await client.deleteCluster("visits")
+            }
+            #expect(try await client.clusters().isEmpty)
+            await other.shutdown()
+        }
+    }
     @Test func `a cluster is started once, whoever asks for it`() async throws {
         try await withNode { node, client in
             let others = [try await anotherClient(of: node), try await anotherClient(of: node)]

@@ -17,21 +17,30 @@ extension ClusterClient {
                 .invalidArgument, "a cluster has 1 to \(Limits.members) members on different nodes, not \(nodes)")
         }
         let deadline = client.deadline(timeout)
-        var before: ClusterConfiguration?
-        while true {
-            let list = try await members(timeout: client.timeLeft(until: deadline))
-            before = before ?? list.configuration
-            do {
-                guard try await step(from: list.configuration, to: nodes, deadline) else { return }
-            } catch let error as FlotillaError {
-                // The promotion of a new member may not be committed yet.
-                guard error.code == .clusterChangeNotPermitted, deadline - .now() > .milliseconds(200) else {
-                    guard before != list.configuration else { throw error }
-                    let now = list.configuration.members.map(\.id.node.description).joined(separator: ", ")
-                    throw FlotillaError(error.code, "\(error.message); by now the members are on \(now)")
-                }
-                try await client.pause(before: deadline)
+        var known = try await members(timeout: timeout).configuration
+        do {
+            while try await stepOrPause(from: known, to: nodes, deadline) {
+                known = try await members(timeout: client.timeLeft(until: deadline)).configuration
             }
+        } catch let error as FlotillaError {
+            let places = known.members.map { "\($0.id.node)\($0.isVoter ? "" : " (no vote)")" }.joined(separator: ", ")
+            throw FlotillaError(
+                error.code == .timeout ? .outcomeUnknown : error.code,
+                "the members of \(name) were last on \(places): \(error.message)")
+        }
+    }
+
+    /// Makes the next change, or pauses if an earlier one is not committed yet, or another caller has made it.
+    ///
+    /// - Returns: `false` if none is left.
+    private func stepOrPause(
+        from configuration: ClusterConfiguration, to nodes: [NodeName], _ deadline: NIODeadline
+    ) async throws -> Bool {
+        do { return try await step(from: configuration, to: nodes, deadline) } catch let error as FlotillaError {
+            let passing: [FlotillaError.Code] = [.clusterChangeNotPermitted, .alreadyMember, .unknownMember]
+            guard passing.contains(error.code), deadline - .now() > .milliseconds(200) else { throw error }
+            try await client.pause(before: deadline)
+            return true
         }
     }
 

@@ -26,6 +26,10 @@ extension FlotillaClient {
         do {
             try await refuseIfUnknown(name, attempt.deadline)
             while try await !tryToDelete(&attempt) { try await pause(before: attempt.deadline) }
+            // The next call with this name means the next cluster.
+            eventLoop.execute { [core, deleted = attempt.found?.cluster] in
+                if core.value.cluster(name).located?.cluster == deleted { core.value.forget(cluster: name) }
+            }
         } catch let error as FlotillaError where error.code == .unknownCluster {
             if let refusal = await refusalOfIdleCluster(name, attempt.deadline) { throw refusal }
             throw await doubting(error, about: name)

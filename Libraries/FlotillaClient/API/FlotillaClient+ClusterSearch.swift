@@ -51,7 +51,7 @@ extension FlotillaClient {
         while true {
             let search = try await settledSearch(for: name, size: nodes.isEmpty ? size : nil, deadline)
             if let holder = search.holder {
-                guard holder.isAlive else { throw holder.nameIsTaken }
+                guard holder.isAlive else { throw holder.state == .lost ? holder.nameIsTaken : notSettled(name) }
                 return holder.machine
             }
             do {
@@ -63,11 +63,15 @@ extension FlotillaClient {
                 // Somebody else may be starting it at the same time.
                 guard [.clusterExists, .clusterNotFormed, .deleted].contains(error.code), hasTime(until: deadline)
                 else {
-                    throw error
+                    throw error.code == .clusterExists ? notSettled(name) : error
                 }
             }
             try await pause(before: deadline)
         }
+    }
+
+    private func notSettled(_ name: ClusterName) -> FlotillaError {
+        FlotillaError(.timeout, "another caller is still starting or deleting cluster \(name); try again")
     }
 
     /// Whether there is time for another request, and for its error to come back.
