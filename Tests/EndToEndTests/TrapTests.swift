@@ -27,7 +27,7 @@ struct TrapTests {
                 let error = await #expect(throws: FlotillaError.self) { try await call() }
                 #expect(error?.message.contains("traps on this") == true, "\(String(describing: error))")
             }
-            for node in cluster.names {
+            for node in try cluster.names {
                 await expectTrap { _ = try await picky.query(13, on: node) }
                 #expect(try await picky.query(7, on: node) == 2)
             }
