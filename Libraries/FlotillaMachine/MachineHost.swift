@@ -148,6 +148,14 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     public override func answer(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
     ) throws(WireError) -> PendingRead? {
+        try Self.answer(query, by: &machine, at: context, into: &buffer)
+    }
+
+    /// - Parameter machine: is not changed. As `inout` it is not copied: a thread that traps would keep its copy for ever.
+    @usableFromInline @inline(never)
+    static func answer(
+        _ query: ByteBuffer, by machine: inout Machine, at context: QueryContext, into buffer: inout ByteBuffer
+    ) throws(WireError) -> PendingRead? {
         try machine.answerQuery(query, at: context, into: &buffer)
     }
 

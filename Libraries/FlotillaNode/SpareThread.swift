@@ -2,8 +2,9 @@ import CFlotilla
 
 /// Runs code on another thread while the caller waits. If the code traps, only that thread stops.
 final class SpareThread {
-    /// A thread that has trapped keeps its stack. After so many, code runs on the caller's thread, and a trap ends the process.
-    private static let trapsMax = 1_000
+    /// A thread that has trapped keeps its stack, and the parts of the state that it had copied. After so many, code runs on
+    /// the caller's thread, and a trap ends the process. Each node has another limit, so that they don't end together.
+    private let trapsMax = Int.random(in: 100...1_000)
 
     private final class Work {
         let body: () -> Void
@@ -18,7 +19,7 @@ final class SpareThread {
 
     /// - Returns: `false` if the code has trapped.
     func survives(_ body: @escaping () -> Void) -> Bool {
-        if spare == nil, traps < Self.trapsMax { spare = flotilla_start_spare() }
+        if spare == nil, traps < trapsMax { spare = flotilla_start_spare() }
         guard let spare else {
             body()
             return true

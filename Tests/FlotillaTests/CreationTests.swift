@@ -6,7 +6,7 @@ import Testing
 
 /// Clusters that applications start by themselves.
 @Suite(.serialized, .timeLimit(.minutes(2))) struct CreationTests {
-    @Test func `a client that has deleted a cluster can delete the next one of its name`() async throws {
+    @Test func `a client that knows a deleted cluster can delete the next one of its name`() async throws {
         try await withNode { node, client in
             let other = try await anotherClient(of: node)
             for _ in 0..<2 {

@@ -26,11 +26,7 @@ extension FlotillaClient {
         do {
             try await refuseIfUnknown(name, attempt.deadline)
             while try await !tryToDelete(&attempt) { try await pause(before: attempt.deadline) }
-            // The next call with this name means the next cluster.
-            eventLoop.execute { [core, deleted = attempt.found?.cluster] in
-                if core.value.cluster(name).located?.cluster == deleted { core.value.forget(cluster: name) }
-            }
-        } catch let error as FlotillaError where error.code == .unknownCluster {
+            } catch let error as FlotillaError where error.code == .unknownCluster {
             if let refusal = await refusalOfIdleCluster(name, attempt.deadline) { throw refusal }
             throw await doubting(error, about: name)
         }
@@ -93,7 +89,7 @@ extension FlotillaClient {
     private struct Deletion {
         let name: ClusterName
         let deadline: NIODeadline
-        /// The cluster as it was first found. Once it is deleted, another one of the same name may be started.
+        /// The cluster that was last asked. Once it is deleted, another one of the same name may be started.
         var found: Located?
         /// Whether an attempt may have deleted the cluster, or may still do so.
         var mayHappen = false
@@ -118,7 +114,8 @@ extension FlotillaClient {
             // If the cluster may be gone already, there may never be a leader again.
             let patience = attempt.mayHappen ? min(deadline, .now() + Self.searchTime) : deadline
             let located = try await cluster(attempt.name, of: Counter.self).locateForChange(patience)
-            if let meant = attempt.found?.cluster, meant != located.cluster {
+            // Before a leader may have taken the request, the client may only have remembered an earlier cluster.
+            if attempt.mayHappen, let meant = attempt.found?.cluster, meant != located.cluster {
                 throw FlotillaError(.unknownCluster, "the cluster that was named \(attempt.name) is not found any more")
             }
             attempt.found = located

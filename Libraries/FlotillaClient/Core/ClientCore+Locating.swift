@@ -263,7 +263,7 @@ extension ClientCore {
         cluster(name).located?.leader = nil
     }
 
-    /// Forgets all about a cluster that is deleted, or that the endpoint's node has left. The next cluster of that name is another one, and
+    /// Forgets all about a cluster that the endpoint's node has left. The next cluster of that name is another one, and
     /// the other nodes of the old one must not be asked any more.
     func forget(cluster name: ClusterName) {
         let cluster = cluster(name)
