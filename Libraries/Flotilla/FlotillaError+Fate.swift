@@ -27,9 +27,10 @@ extension FlotillaError {
 
     /// What has become of the command that failed with this error.
     ///
-    /// A query changes nothing, so it can be sent again whatever this says. It says nothing about calls that start or
-    /// delete clusters or change their members: see `Code.timeout`.
+    /// A query changes nothing, so it can be sent again whatever this says. It is `unknown` for a deletion that may still
+    /// happen. For calls with several steps, such as `setMembers`, it is only about the last step.
     public var fate: Fate {
+        if leavesOutcomeOpen { return .unknown }
         switch code {
         case .replyGone: return .applied
         case .invalidArgument, .unsupported, .tooLarge, .notLeader, .noLeader, .transferring, .busy, .unknownServer,

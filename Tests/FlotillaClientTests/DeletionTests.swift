@@ -82,9 +82,10 @@ struct DeletionTests {
             ]
         } _: { bench in
             // That the name has another cluster does not show that the first one was deleted.
-            #expect(
-                await code { try await bench.client.deleteCluster(bench.cluster.name, timeout: .seconds(2)) }
-                    == .timeout)
+            let error = await #expect(throws: FlotillaError.self) {
+                try await bench.client.deleteCluster(bench.cluster.name, timeout: .seconds(2))
+            }
+            #expect(error?.code == .timeout && error?.leavesOutcomeOpen == true)
             #expect(Self.requests(bench.nodes[0]) == 1)
         }
     }

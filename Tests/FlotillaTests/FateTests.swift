@@ -18,6 +18,7 @@ import Testing
             #expect(fate(code) == (unknown.contains(code) ? .unknown : .notApplied), "\(code)")
         }
         #expect(fate(.replyGone) == .applied)
+        #expect(FlotillaError(timeoutWithOpenOutcome: "").fate == .unknown)
         #expect(fate(FlotillaError.Code(rawValue: 9_999)) == .unknown, "a code of a later release")
     }
 

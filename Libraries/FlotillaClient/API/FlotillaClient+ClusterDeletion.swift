@@ -26,7 +26,7 @@ extension FlotillaClient {
         do {
             try await refuseIfUnknown(name, attempt.deadline)
             while try await !tryToDelete(&attempt) { try await pause(before: attempt.deadline) }
-            } catch let error as FlotillaError where error.code == .unknownCluster {
+        } catch let error as FlotillaError where error.code == .unknownCluster {
             if let refusal = await refusalOfIdleCluster(name, attempt.deadline) { throw refusal }
             throw await doubting(error, about: name)
         }
@@ -100,7 +100,8 @@ extension FlotillaClient {
             guard mayHappen else {
                 return error.code == .timeout ? FlotillaError(.noLeader, error.message, leader: error.leader) : error
             }
-            return FlotillaError(.timeout, "whether cluster \(name) is deleted is not known: \(error.message)")
+            return FlotillaError(
+                timeoutWithOpenOutcome: "whether cluster \(name) is deleted is not known: \(error.message)")
         }
     }
 

@@ -72,6 +72,13 @@ extension FlotillaClient {
             let connected = try await reachableNodes(deadline, wanting: wanted)
             // Only a node that is to have a member can start the cluster.
             let able = connected.first { $0.node.name == wanted } ?? connected.first { nodes.contains($0.node.name) }
+            // Any other node can only say why it can't. That is of no use while one of the members may just be slow.
+            if able == nil, deadline - .now() > .milliseconds(500),
+                try await silentNodes().contains(where: { $0.name.map(nodes.contains) ?? true })
+            {
+                try await pause(before: deadline)
+                continue
+            }
             let address = (able ?? connected[0]).address
             turn += 1
             request.timeoutMilliseconds = deadline.millisecondsLeft

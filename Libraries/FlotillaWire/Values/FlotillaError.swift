@@ -130,8 +130,10 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
         let code: Code
         let message: String
         let leader: ServerID?
+        let leavesOutcomeOpen: Bool
 
-        init(code: Code, message: String, leader: ServerID?) {
+        init(code: Code, message: String, leader: ServerID?, leavesOutcomeOpen: Bool = false) {
+            self.leavesOutcomeOpen = leavesOutcomeOpen
             self.code = code
             self.message = message
             self.leader = leader
@@ -149,6 +151,14 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
 
     public init(_ code: Code, _ message: String, leader: ServerID? = nil) {
         parts = Parts(code: code, message: message, leader: leader)
+    }
+
+    /// Whether the call may still take effect, although a command with this code would not. It is not sent over the wire.
+    package var leavesOutcomeOpen: Bool { parts.leavesOutcomeOpen }
+
+    /// The `timeout` of a call that may still take effect.
+    package init(timeoutWithOpenOutcome message: String) {
+        parts = Parts(code: .timeout, message: message, leader: nil, leavesOutcomeOpen: true)
     }
 
     public static func == (left: FlotillaError, right: FlotillaError) -> Bool {
