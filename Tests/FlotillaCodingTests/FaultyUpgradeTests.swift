@@ -65,6 +65,6 @@ import Testing
         let error = try #require(throws: FlotillaError.self) { try cluster.upgrade(to: CountingTill.self) }
         #expect(error.code == .halted)
         #expect(["'cancelled'", "optional"].allSatisfy { error.message.contains($0) }, "\(error)")
-        #expect(error.message.ranges(of: "snapshots/").count <= 1 && !error.message.contains("files can't be read"))
+        #expect(error.message.ranges(of: ".snap").count == 1 && !error.message.contains("files can't be read"))
     }
 }

@@ -33,7 +33,7 @@ extension Kernel {
     ) throws(StorageError) {
         let machine: HostedMachine
         do throws(WireError) { machine = try restorer.finish() } catch {
-            throw StorageError(.machine, "the machine refuses what is in \(file.path): \(error.message)")
+            throw StorageError(.machine, "the machine refuses it: \(error.message)")
         }
         server.storage.restoring = nil
         server.storage.unreadSince = nil
