@@ -34,6 +34,32 @@ import Testing
         }
     }
 
+    @Test func `tokens of locks rise after a restore from an older backup`() async throws {
+        try await ArchiverStage.with(1) { stage in
+            func token(of cluster: String) async throws -> UInt64 {
+                let result = try await flotilla(
+                    "lock", "a", "--cluster", cluster, "--timeout", "20", "--", "printenv", "FLOTILLA_LOCK_TOKEN",
+                    endpoints: stage.cluster.endpointList)
+                return try #require(UInt64(result.output.dropLast()), "\(result.error)")
+            }
+            #expect(try await stage.flotilla("cluster", "start", "locks", "--machine", "locks").status == 0)
+            _ = try await token(of: "locks")
+            let archiver = try stage.startArchiver()
+            _ = try await eventually("a snapshot of the locks is there") { () -> Bool? in
+                try await stage.list().contains { $0["cluster"] as? String == "locks" } ? true : nil
+            }
+            archiver.signal(SIGTERM)
+            #expect(try await archiver.ended() == 0)
+            var last: UInt64 = 0
+            for _ in 0..<5 { last = try await token(of: "locks") }
+            let restored = try await stage.restore(
+                "--from", "locks", "--to-index", "latest", "--cluster", "back", "--members", "n1")
+            #expect(restored.status == 0, "\(restored.error)")
+            let (first, second) = (try await token(of: "back"), try await token(of: "back"))
+            #expect(last < first && first < second)
+        }
+    }
+
     @Test func `a cluster is restored as it was at any entry, and at any moment`() async throws {
         try await ArchiverStage.with(1) { stage in
             let archiver = try stage.startArchiver("--interval", "3600")
