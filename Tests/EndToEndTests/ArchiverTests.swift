@@ -42,7 +42,9 @@ import Testing
                     endpoints: stage.cluster.endpointList)
                 return try #require(UInt64(result.output.dropLast()), "\(result.error)")
             }
-            #expect(try await stage.flotilla("cluster", "start", "locks", "--machine", "locks").status == 0)
+            #expect(
+                try await stage.flotilla("cluster", "start", "locks", "--machine", "locks", "--members", "n1").status
+                    == 0)
             _ = try await token(of: "locks")
             let archiver = try stage.startArchiver()
             _ = try await eventually("a snapshot of the locks is there") { () -> Bool? in
