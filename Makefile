@@ -61,8 +61,9 @@ test-build:
 test-suites:
 	ops/run-tests --skip EndToEndTests $(CLOCKED:%=--skip %)
 	ops/run-clocked-tests $(CLOCKED)
-	ops/run-tests --filter EndToEndTests --skip SoakTests
-	# Its dozen processes would take the processors from tests that wait for clocks.
+	ops/run-tests --filter EndToEndTests --skip DeploymentTests --skip SoakTests
+	# Each of these starts a dozen processes, which compete for the processors with tests that wait for clocks.
+	ops/run-tests --filter DeploymentTests
 	ops/run-tests --filter SoakTests
 
 test-worlds:
