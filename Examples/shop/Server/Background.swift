@@ -24,7 +24,7 @@ func dispatch(_ store: StoreService) async throws {
                     try await parcels.enqueue(json: Parcel(shop: shop, order: order), key: "\(shop)/\(order)")
                 }
             }
-            try await Task.sleep(for: .milliseconds(500))
+            try await Task.sleep(for: .milliseconds(500))  // The interval between two scans for open orders.
         }
     }
 }
@@ -50,7 +50,7 @@ struct Background: Service {
         while !Task.isShuttingDownGracefully, !Task.isCancelled {
             do { try await work(store) } catch let error as FlotillaError {
                 logger.warning("\(error)")
-                try await Task.sleep(for: .seconds(1))
+                try await Task.sleep(for: .seconds(1))  // A back-off.
             }
         }
     }
