@@ -71,6 +71,16 @@ import Testing
         #expect(fleet.run { levels(fleet) == [.moves] })
     }
 
+    @Test func `an approval that times out does not claim that the level is reached`() throws {
+        let fleet = try olderFleet(.manual)
+        try upgrade(1...3, of: fleet)
+        fleet[1].savesRosterPromptly = false
+        let client = fleet.client(of: fleet[1])
+        let asked = client.ask(.fleet(.approveFormatLevel(.moves)))
+        fleet.run(milliseconds: 61_100)
+        #expect(client.response(asked)?.failure?.message.hasSuffix("is approved, and not reached yet") == true)
+    }
+
     @Test func `a cluster keeps its level until each member's directory is marked`() throws {
         let fleet = try olderFleet(.manual)
         try upgrade(1...3, of: fleet)

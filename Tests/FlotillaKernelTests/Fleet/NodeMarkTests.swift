@@ -101,6 +101,17 @@ import Testing
         #expect(client.response(asked)?.failure?.code == .outcomeUnknown)
     }
 
+    @Test func `only a limited number of requests wait until the roster is saved`() {
+        fleet[1].savesRosterPromptly = false
+        let client = fleet.client(of: fleet[1])
+        let asked = (0...Limits.openCommandsPerConnection).map { _ in
+            client.ask(.fleet(.markNode(fleet[4].id, .leaving, count: 0)))
+        }
+        fleet.run(milliseconds: 100)
+        #expect(client.response(asked[asked.count - 2]) == nil)
+        #expect(client.response(asked[asked.count - 1])?.failure?.code == .outcomeUnknown)
+    }
+
     @Test func `an empty node is not silent`() throws {
         for mark in [NodeMark.leaving, .empty] { fleet.mark(4, mark, at: 4) }
         fleet.kill(fleet[4])

@@ -164,7 +164,7 @@ extension Kernel {
         noteReader(of: server, from: index, on: ticket.link)
         let last = committedHere(server)
         guard index <= last else {
-            guard server.logWaiters.count < Limits.openCommandsPerConnection else {
+            guard !server.logWaiters.isFull else {
                 return respond(.error(FlotillaError(.busy, "too many wait for entries")), to: ticket)
             }
             server.logWaiters.add(ticket, for: index)

@@ -10,7 +10,7 @@ extension Kernel {
             return respond(.error(error), to: ticket)
         }
         // A removed member may never learn who leads. Its client can ask the members that it knows.
-        if waits, !server.core.isRemoved, knownLeader(of: server) == nil {
+        if waits, !server.core.isRemoved, knownLeader(of: server) == nil, !server.locateWaiters.isFull {
             server.locateWaiters.add(ticket, for: ())
             trackTimeouts(of: server)
         } else {

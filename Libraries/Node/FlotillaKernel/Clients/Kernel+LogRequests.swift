@@ -14,16 +14,16 @@ extension Kernel {
             return respond(.error(halted(server, failure)), to: ticket)
         }
         guard server.applied < entry.index else { return answerApplied(entry, by: server, ticket) }
-        guard server.applyWaiters.count < Limits.openCommandsPerConnection else {
+        guard !server.applyWaiters.isFull else {
             return respond(.error(FlotillaError(.busy, "too many wait for entries")), to: ticket)
         }
-        server.applyWaiters.add(ticket, for: entry)
+        server.applyWaiters.insert(ticket, for: entry, sortedBy: \.index)
         trackTimeouts(of: server)
     }
 
     /// Answers the requests whose entry is applied.
     func answerApplyWaiters(of server: HostedServer) {
-        for (ticket, entry) in server.applyWaiters.take(where: { $0.awaited.index <= server.applied }) {
+        for (ticket, entry) in server.applyWaiters.takeFirst(while: { $0.index <= server.applied }) {
             answerApplied(entry, by: server, ticket)
         }
     }

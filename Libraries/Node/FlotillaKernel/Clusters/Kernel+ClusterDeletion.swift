@@ -20,7 +20,7 @@ extension Kernel {
     func deleteCluster(of server: HostedServer, _ ticket: RequestTicket) {
         do throws(FlotillaError) {
             _ = try end(server)
-            server.endWaiters.add(ticket, for: ())
+            wait(ticket, for: (), in: &server.endWaiters)
             addToEnding(server)
         } catch {
             respond(.error(error), to: ticket)

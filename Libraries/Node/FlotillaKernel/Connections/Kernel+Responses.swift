@@ -19,6 +19,12 @@ extension Kernel {
         for waiter in waiters { respond(response(), to: waiter.ticket) }
     }
 
+    /// Lets a request wait for the outcome of something that has begun, unless the list is full.
+    func wait<Awaited>(_ ticket: RequestTicket, for awaited: Awaited, in list: inout WaitList<Awaited>) {
+        guard list.isFull else { return list.add(ticket, for: awaited) }
+        respond(.error(FlotillaError(.outcomeUnknown, "too many requests wait for the outcome")), to: ticket)
+    }
+
     /// Closes a connection because the other side breaks a rule, or refuses this one.
     ///
     /// - Parameter sendsError: whether the other side gets the error before the connection closes.

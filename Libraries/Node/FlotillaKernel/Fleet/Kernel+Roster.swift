@@ -146,7 +146,7 @@ extension Kernel {
     /// Answers a request once the roster is on disk as it is now.
     func respondOnceRosterIsSaved(to ticket: RequestTicket, wantsRoster: Bool, level: FormatLevel = .original) {
         let awaited = RosterBook.Awaited(wantsRoster: wantsRoster, level: level, version: rosterBook.version)
-        rosterBook.waiters.add(ticket, for: awaited)
+        wait(ticket, for: awaited, in: &rosterBook.waiters)
         answerRosterWaiters()
     }
 

@@ -23,7 +23,7 @@ extension Kernel {
         let known = versions.map { Approval(machine: $0.machine, version: $0.version) }
         if approvals.take(known) { approvalsChanged() }
         guard !approvals.isSaved else { return respond(.done, to: ticket) }
-        approvals.waiters.add(ticket, for: ())
+        wait(ticket, for: (), in: &approvals.waiters)
         saveApprovals()
     }
 

@@ -213,7 +213,7 @@ extension Kernel {
             guard waits else { return respond(.memberChanged(changed), to: ticket) }
             let isForVote = if case .add(_, .voter) = change { true } else { false }
             let awaited = AwaitedChange(change: changed, isForVote: isForVote, isNew: before.member(member) == nil)
-            server.changeWaiters.add(ticket, for: awaited)
+            wait(ticket, for: awaited, in: &server.changeWaiters)
         } catch {
             guard error.code == .unknownMember || error.code == .alreadyMember else {
                 return respond(.error(error), to: ticket)

@@ -46,7 +46,7 @@ extension Kernel {
     func respondOnceDurable(to ticket: RequestTicket) {
         let record = disk.submitted + UInt64(output.records.count)
         guard record > disk.settled else { return respond(.done, to: ticket) }
-        durableWaiters.add(ticket, for: record)
+        wait(ticket, for: record, in: &durableWaiters)
     }
 
     /// Carries out the changes that are possible by now.
@@ -69,10 +69,13 @@ extension Kernel {
 
     /// Answers the requests whose change is on disk, and those whose time is over.
     func checkDurableChanges() {
-        respond(.done, to: durableWaiters.take { $0.awaited <= disk.settled })
+        respond(.done, to: durableWaiters.takeFirst { $0 <= disk.settled })
         let error = FlotillaError(.outcomeUnknown, "it is done, and not on disk yet: a power failure would undo it")
         respond(.error(error), to: durableWaiters.takeExpired(at: now))
         respond(.error(error), to: approvals.waiters.takeExpired(at: now))
-        respond(.error(error), to: rosterBook.waiters.takeExpired(at: now))
+        for (ticket, awaited) in rosterBook.waiters.takeExpired(at: now) {
+            let late = FlotillaError(.outcomeUnknown, "format level \(awaited.level) is approved, and not reached yet")
+            respond(.error(awaited.level > ownRow.level ? late : error), to: ticket)
+        }
     }
 }

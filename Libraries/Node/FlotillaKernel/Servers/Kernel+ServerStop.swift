@@ -80,7 +80,7 @@ extension Kernel {
         }
         stopped.requests.removeAll { $0.uid == server.uid && $0.startsAgain }
         guard stopped.pendingWrites[server.uid] != nil else { return respond(.done, to: ticket) }
-        stopped.waiters.add(ticket, for: server.uid)
+        wait(ticket, for: server.uid, in: &stopped.waiters)
     }
 
     // MARK: Stopping
@@ -170,7 +170,7 @@ extension Kernel {
         if pendingWrites.isEmpty {
             respond(.done, to: waiter)
         } else {
-            stopped.waiters.add(waiter, for: server.uid)
+            wait(waiter, for: server.uid, in: &stopped.waiters)
         }
         return nil
     }

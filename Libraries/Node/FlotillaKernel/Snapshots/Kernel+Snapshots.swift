@@ -101,7 +101,7 @@ extension Kernel {
         if let failure = server.failure { return respond(.error(halted(server, failure)), to: ticket) }
         guard server.storage.canSnapshot else { return respond(.error(cannotSnapshot(server)), to: ticket) }
         guard server.applied > server.storage.floor?.index ?? .zero else { return respond(.done, to: ticket) }
-        server.snapshotWaiters.add(ticket, for: server.applied)
+        wait(ticket, for: server.applied, in: &server.snapshotWaiters)
         markDirty(server)
     }
 
