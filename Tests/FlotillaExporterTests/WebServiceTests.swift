@@ -1,4 +1,5 @@
 import FlotillaServing
+import FlotillaWire
 import Foundation
 import Logging
 import NIOSSL
@@ -18,6 +19,18 @@ import Testing
             #expect(isFine(page))
             reader.newestTLS = .tlsv12
             await #expect(throws: (any Error).self) { try await reader.get("/page", at: port) }
+        }
+    }
+
+    @Test func `a port that is taken is named`() async throws {
+        let stage = try WebStage()
+        _ = try stage.renew()
+        try await stage.serve(asksForPassword: false) { port in
+            let second = try WebService(
+                at: NodeAddress(host: "127.0.0.1", port: UInt16(port)), name: "second", security: nil,
+                logger: Logger(label: "web") { _ in SwiftLogNoOpLogHandler() }, addPages: { _ in })
+            let error = await #expect(throws: FlotillaError.self) { try await second.run() }
+            #expect(error?.message == "can't listen on 127.0.0.1:\(port): Address already in use")
         }
     }
 

@@ -5,11 +5,13 @@ import Hummingbird
 import HummingbirdCore
 import HummingbirdTLS
 import Logging
+import NIOCore
 import ServiceLifecycle
 
 /// Serves pages for Prometheus and for people, and `/healthz` for health checks.
 package struct WebService: Service {
     private let application: any ApplicationProtocol
+    private let address: NodeAddress
 
     /// A service on an address.
     ///
@@ -22,6 +24,7 @@ package struct WebService: Service {
         at address: NodeAddress, name: String, security: WebSecurity?, logger: Logger,
         onReady: @escaping @Sendable (Int) -> Void = { _ in }, addPages: (Router<BasicRequestContext>) -> Void
     ) throws {
+        self.address = address
         let router = Router()
         // The gate applies only to routes that are added after it. Health checks have no password.
         router.get("/healthz") { _, _ in Response.text("ok\n") }
@@ -42,7 +45,12 @@ package struct WebService: Service {
     /// Serves until it is told to stop.
     ///
     /// - Throws: if it can't listen.
-    package func run() async throws { try await application.run() }
+    package func run() async throws {
+        do { try await application.run() } catch let error as IOError {
+            throw FlotillaError(
+                .unreachable, "can't listen on \(address): \(String(cString: strerror(error.errnoCode)))")
+        }
+    }
 }
 
 extension Response {
