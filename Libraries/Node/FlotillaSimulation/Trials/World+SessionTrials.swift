@@ -5,7 +5,7 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Commands that are abandoned or never applied.
+/// Commands that are abandoned or never applied, and keep-alives that can't be confirmed.
 extension World {
     /// A caller stops waiting for a command, a second command is appended in a session that has ended, and a third is
     /// overwritten. Nodes must release the first, and must not report the others as applied.
@@ -25,7 +25,33 @@ extension World {
                 trialClient.submit(Counter.Command(amount: 1), to: $0, on: $1, prefix)
             }
         }
-        return awaitOverwritten(in: cluster, members, trialClient) && end(cluster, trialClient) && isGone(cluster)
+        return awaitOverwritten(in: cluster, members, trialClient) && keepAtOldLeader(of: cluster, members, trialClient)
+            && end(cluster, trialClient) && isGone(cluster)
+    }
+
+    /// Sends keep-alives to a leader that is cut off. It can't promise another lease to a session that it knows, and it
+    /// can't say that a session of the next leader has ended.
+    private func keepAtOldLeader(of cluster: ClusterID, _ members: [Int], _ trialClient: TrialClient) -> Bool {
+        guard let known = openSession(of: cluster, trialClient), let (host, server) = leader(of: cluster) else {
+            return true
+        }
+        let others = members.filter { $0 != host }
+        cut(host, from: others)
+        defer { join(host, with: others) }
+        let first = trialClient.ask(.keepSessions(server.uid, [known]), of: host)
+        let goesOn = advance(for: Self.healLimit) { self.leader(of: cluster).map { $0.host != host } ?? false }
+        guard reached("go on without n\(host + 1): \(state(of: cluster))", goesOn) else { return false }
+        if let later = openSession(of: cluster, trialClient) {
+            let second = trialClient.ask(.keepSessions(server.uid, [later]), of: host)
+            _ = advance(for: 1_000_000_000) { trialClient.response(second) != nil }
+            if case .error(let error)? = trialClient.response(second), error.code == .sessionExpired {
+                fail(.client, "n\(host + 1) is cut off, and says that session \(later) of the next leader has ended")
+            }
+        }
+        if trialClient.response(first) == .done {
+            fail(.lease, "n\(host + 1) is cut off, and promises session \(known) another lease")
+        }
+        return true
     }
 
     /// Ends a session, and waits until all members know that.
