@@ -61,6 +61,14 @@ struct ChecksumTests {
         }
     }
 
+    @Test(
+        "Both forms agree on input that is summed in lanes", .enabled(if: flotilla_crc32c_hardware_available()),
+        arguments: [3_071, 3_072, 3_073, 6_143, 6_144, 100_003])
+    func lanes(count: Int) {
+        let bytes = random(count)
+        #expect(flotilla_crc32c_hardware(7, bytes, count) == flotilla_crc32c_table(7, bytes, count))
+    }
+
     @Test("A checksum can be computed in two parts, wherever they meet")
     func continuing() {
         let bytes = random(64)
