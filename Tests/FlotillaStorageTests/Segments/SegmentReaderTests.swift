@@ -27,6 +27,61 @@ import Testing
         #expect(small.reader.openFiles == 0)
     }
 
+    /// Three segments whose indexes are too long to be kept whole, each read once.
+    private func outlined(openFiles: Int = 64) async throws -> (SegmentDisk, SegmentSet) {
+        let disk = try await SegmentDisk.make()
+        try await disk.write(1...1_800, term: 1, number: 1, limits: SegmentLimits(maxEntries: 600))
+        let set = try await disk.load().set
+        let small = SegmentDisk(on: disk.disk, openFiles: openFiles, indexBytes: 10_000)
+        for index in [1, 601, 1_201] as [LogIndex] { _ = await small.entry(index, set) }
+        return (small, set)
+    }
+
+    @Test(arguments: [1, 64])
+    func `entries are found by parts of an index that does not fit into memory`(openFiles: Int) async throws {
+        let (disk, set) = try await outlined(openFiles: openFiles)
+        for step in 0..<1_800 as Range<UInt64> {
+            let index = step * 601 % 1_800 + 1
+            #expect(await disk.entry(LogIndex(index), set) == .entry(Sample.entryBytes(index...index, term: 1)))
+        }
+        #expect(try await disk.log(set) == Sample.entryBytes(1...1_800, term: 1).array)
+        #expect((1...10_000).contains(disk.reader.indexBytes))
+        await disk.reader.forget(SegmentDisk.uid)
+        #expect(disk.reader.indexBytes == 0)
+    }
+
+    @Test func `a verified index is not read whole again`() async throws {
+        let (disk, set) = try await outlined(openFiles: 1)
+        // Whoever verifies the file now finds neither the end of its index nor the header of its first entry.
+        disk.disk.change(disk.segments.path(1)) { bytes in
+            bytes.removeLast(1_000)
+            bytes[SegmentFormat.entriesOffset + 8] ^= 1
+        }
+        #expect(await disk.entry(200, set) == .entry(Sample.entryBytes(200...200, term: 1)))
+    }
+
+    @Test func `a record that is damaged after it was verified is not believed`() async throws {
+        let (disk, set) = try await outlined()
+        let segment = try #require(set.lookUp(200))
+        // The offset in the record of entry 200.
+        disk.disk.change(disk.segments.path(1)) {
+            $0[SegmentFormat.entriesOffset + segment.entryBytes + 24 + 199 * 20 + 8] ^= 4
+        }
+        #expect(await disk.entry(200, set) == .entry(Sample.entryBytes(200...200, term: 1)))
+    }
+
+    @Test func `parts of a sparse index tell which entries are missing`() async throws {
+        let disk = try await SegmentDisk.make()
+        let live = (1...500).map { LogIndex(UInt64($0) * 3) }
+        let written = try await SegmentWriter(disk.segments).write(
+            [SegmentDisk.region(1...1_500, term: 1)], neededBy: LiveIndexes(live), from: 1, salt: 1)
+        let small = SegmentDisk(on: disk.disk, indexBytes: 4_000)
+        for index in 1...1_501 as ClosedRange<UInt64> {
+            let expected: SegmentEntry = index % 3 == 0 ? .entry(Sample.entryBytes(index...index, term: 1)) : .missing
+            #expect(await small.reader.entry(at: LogIndex(index), in: written[0]) == expected)
+        }
+    }
+
     @Test func `a segment in use stays open`() async throws {
         let (disk, set) = try await manySegments()
         let small = SegmentDisk(on: disk.disk, openFiles: 2)

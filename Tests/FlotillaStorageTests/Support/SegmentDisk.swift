@@ -22,7 +22,7 @@ struct SegmentDisk {
     }
 
     /// The next start, on a copy of a disk.
-    init(on other: MemoryFileSystem, openFiles: Int = 64) {
+    init(on other: MemoryFileSystem, openFiles: Int = 64, indexBytes: Int = 64 << 20) {
         let router = Router(log: CompletionQueue())
         let disk = MemoryFileSystem(copying: other) { router.route($0) }
         self.disk = disk
@@ -31,7 +31,9 @@ struct SegmentDisk {
             return Tagged(disk: disk)
         }
         segments = SegmentFiles(directory: Self.directory, uid: Self.uid, files: files)
-        reader = SegmentReader(servers: Self.servers, files: files, capacity: openFiles)
+        reader = SegmentReader(
+            servers: Self.servers, files: files, limits: SegmentReadLimits(openFiles: openFiles, indexBytes: indexBytes)
+        )
     }
 
     /// The disk after a power failure.

@@ -1,6 +1,6 @@
 import FlotillaWire
 
-/// An open segment file, with its header and index.
+/// An open segment file, with its header and its index or a part of that.
 struct SegmentFile: Sendable {
     let path: String
     let file: OpenFile

@@ -45,8 +45,28 @@ struct SegmentIndex: Sendable {
     let termRuns: [Segment.TermRun]
     let configurations: [Segment.StoredConfiguration]
     let lastTime: UInt64
-    /// The encoded records of all entries.
-    private let records: [UInt8]
+    /// The encoded records from the position `base` on: all of them, unless this is a `part`.
+    private var records: [UInt8]
+    private var base = 0
+
+    /// About how much memory it takes.
+    var byteCount: Int { records.count }
+
+    /// The same index with only some of its records. It locates the entries of these, but for the last one if more
+    /// follow.
+    func part(from position: Int, records: [UInt8]) -> SegmentIndex {
+        var part = self
+        (part.base, part.records) = (position, records)
+        return part
+    }
+
+    /// The checksum of the records at some positions.
+    func checksum(of positions: Range<Int>) -> UInt32 {
+        let start = (positions.lowerBound - base) * Self.recordBytes
+        return records.withUnsafeBytes {
+            Checksum.crc32c(UnsafeRawBufferPointer(rebasing: $0[start..<start + positions.count * Self.recordBytes]))
+        }
+    }
 
     init(_ builder: SegmentIndexBuilder) {
         count = builder.count
@@ -128,7 +148,7 @@ extension SegmentIndex {
     /// The record of the entry at a position, counted from 0.
     @inline(__always)
     func record(at position: Int) -> Record {
-        let place = position * Self.recordBytes
+        let place = (position - base) * Self.recordBytes
         return records.withUnsafeBytes { bytes in
             Record(
                 index: LogIndex(bytes.little(UInt64.self, at: place)),
@@ -147,8 +167,8 @@ extension SegmentIndex {
         guard index <= last else { return count }
         // In a dense segment, the index gives the position. A sparse one is searched.
         if last - first == count - 1 { return index - first }
-        var low = 0
-        var high = count - 1
+        var low = base
+        var high = base + records.count / Self.recordBytes - 1
         while low < high {
             let middle = (low + high) / 2
             if record(at: middle).index < index { low = middle + 1 } else { high = middle }

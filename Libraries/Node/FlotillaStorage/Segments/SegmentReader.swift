@@ -23,6 +23,19 @@ package enum SegmentEntry: Equatable {
     case unreadable(SegmentReadError)
 }
 
+/// What a `SegmentReader` may keep from one read to the next.
+package struct SegmentReadLimits: Sendable {
+    /// The maximum number of open files.
+    package var openFiles: Int
+    /// The maximum memory for indexes, in bytes.
+    package var indexBytes: Int
+
+    package init(openFiles: Int = 64, indexBytes: Int = 64 << 20) {
+        self.openFiles = openFiles
+        self.indexBytes = indexBytes
+    }
+}
+
 /// Reads entries from the segments of all servers. It verifies the header and body of each, and that it is the entry
 /// that was written there. Several jobs may use it at once.
 package final class SegmentReader: Sendable {
@@ -33,20 +46,22 @@ package final class SegmentReader: Sendable {
 
     private let servers: String
     private let files: AsyncFiles
-    private let cache: SegmentCache
+    private let open: OpenSegments
+    private let indexes: SegmentIndexCache
     private let memory = Mutex<[AlignedMemory]>([])
 
-    /// - Parameters:
-    ///   - servers: the directory that contains the servers' directories.
-    ///   - capacity: the maximum number of files that are kept open.
-    package init(servers: String, files: AsyncFiles, capacity: Int = 64) {
+    /// - Parameter servers: the directory that contains the servers' directories.
+    package init(servers: String, files: AsyncFiles, limits: SegmentReadLimits = SegmentReadLimits()) {
         self.servers = servers
         self.files = files
-        cache = SegmentCache(capacity: capacity, files: files)
+        open = OpenSegments(capacity: limits.openFiles, files: files)
+        indexes = SegmentIndexCache(bytes: limits.indexBytes)
     }
 
     /// The number of open files.
-    package var openFiles: Int { cache.count }
+    package var openFiles: Int { open.count }
+    /// The memory that indexes take, in bytes.
+    package var indexBytes: Int { indexes.byteCount }
 
     /// Reads consecutive entries.
     ///
@@ -78,7 +93,8 @@ package final class SegmentReader: Sendable {
     /// Reads one entry of a segment.
     package func entry(at index: LogIndex, in segment: Segment) async -> SegmentEntry {
         do throws(SegmentReadError) {
-            let found = try await with(segment) { (file) async throws(SegmentReadError) -> ByteBuffer? in
+            let found = try await with(index...index, of: segment) {
+                (file) async throws(SegmentReadError) -> ByteBuffer? in
                 guard let position = file.index.position(of: index) else { return nil }
                 return try await self.read(position, through: position, of: file).bytes
             }
@@ -88,13 +104,11 @@ package final class SegmentReader: Sendable {
         }
     }
 
-    /// Closes deleted segments. Running reads are not affected.
-    package func forget(_ uid: ServerUID, numbers: [UInt64]) async {
-        await cache.forget(uid) { numbers.contains($0) }
+    /// Closes deleted segments of a server, or all of them. Running reads are not affected.
+    package func forget(_ uid: ServerUID, numbers: [UInt64]? = nil) async {
+        indexes.forget(uid, numbers: numbers)
+        await open.forget(uid, numbers: numbers)
     }
-
-    /// Closes all segments of a server. Running reads are not affected.
-    package func forget(_ uid: ServerUID) async { await cache.forget(uid) { _ in true } }
 }
 
 extension SegmentReader {
@@ -103,10 +117,13 @@ extension SegmentReader {
         _ slice: SegmentSlice, limit: Int, isFirst: Bool
     ) async throws(SegmentReadError) -> MemoryTable.Region? {
         precondition(slice.range.lowerBound >= slice.segment.denseFrom, "consecutive entries where a segment is sparse")
-        return try await with(slice.segment) { (file) async throws(SegmentReadError) -> MemoryTable.Region? in
+        // No more entries than these can fit.
+        let most = min(slice.range.upperBound - slice.range.lowerBound, max(0, limit) / EntryHeader.byteCount)
+        let range = slice.range.lowerBound...slice.range.lowerBound + most
+        return try await with(range, of: slice.segment) {
+            (file) async throws(SegmentReadError) -> MemoryTable.Region? in
             let index = file.index
-            guard let first = index.position(of: slice.range.lowerBound),
-                let last = index.position(of: slice.range.upperBound)
+            guard let first = index.position(of: range.lowerBound), let last = index.position(of: range.upperBound)
             else { return nil }
             guard isFirst || index.end(of: first) - index.record(at: first).offset <= limit else { return nil }
             let end = index.furthest(from: first, through: last, limit: limit)
@@ -140,26 +157,62 @@ extension SegmentReader {
         return (ByteBuffer(bytes: bytes), last - first + 1)
     }
 
+    /// Calls `body` with the open file of a segment, and with as much of its index as some entries need.
     private func with<Value: Sendable>(
-        _ segment: Segment, _ body: (SegmentFile) async throws(SegmentReadError) -> Value
+        _ entries: ClosedRange<LogIndex>, of segment: Segment,
+        _ body: (SegmentFile) async throws(SegmentReadError) -> Value
     ) async throws(SegmentReadError) -> Value {
         let file: SegmentFile
-        if let open = cache.take(segment) {
-            file = open
+        if let known = await takeKnown(entries, of: segment) {
+            file = known
         } else {
-            file = await cache.add(try await open(segment), for: segment)
+            file = try await verify(segment)
+            indexes.add(file)
+            await open.add(file.file, for: segment)
         }
         do throws(SegmentReadError) {
             let value = try await body(file)
-            await cache.release(file)
+            await open.release(file.file)
             return value
         } catch {
-            await cache.release(file)
+            await open.release(file.file)
             throw error
         }
     }
 
-    private func open(_ segment: Segment) async throws(SegmentReadError) -> SegmentFile {
+    /// Takes the file of a segment that was verified before.
+    ///
+    /// - Returns: `nil` for another segment, and if anything is not as it was then. `verify` finds out what is wrong.
+    private func takeKnown(_ entries: ClosedRange<LogIndex>, of segment: Segment) async -> SegmentFile? {
+        guard let (outline, whole) = indexes.find(segment), let file = await take(segment, outline) else { return nil }
+        var index = whole
+        if index == nil {
+            index = await outline.index(of: entries, in: file, files: files, memory: takeMemory, giveBack: giveBack)
+        }
+        if let index { return SegmentFile(path: outline.path, file: file, header: outline.header, index: index) }
+        await open.release(file)
+        return nil
+    }
+
+    /// Takes the open file of a segment, or opens it again if it still has the same header.
+    private func take(_ segment: Segment, _ outline: SegmentOutline) async -> OpenFile? {
+        if let file = open.take(segment) { return file }
+        guard let file = try? await files.open(outline.path) else { return nil }
+        let memory = takeMemory(SegmentHeader.byteCount)
+        defer { giveBack(memory) }
+        let got = (try? await files.read(file, at: 0, count: SegmentHeader.byteCount, into: memory)) ?? 0
+        let bytes = UnsafeRawBufferPointer(rebasing: memory.bytes[..<got])
+        guard (try? SegmentHeader.load(from: bytes, at: 0, path: outline.path)) == outline.header else {
+            // The file was only read, so a failed close loses nothing.
+            _ = try? await files.perform(.close(file))
+            return nil
+        }
+        await open.add(file, for: segment)
+        return file
+    }
+
+    /// Opens the file of a segment, and reads and verifies its header and its whole index.
+    private func verify(_ segment: Segment) async throws(SegmentReadError) -> SegmentFile {
         let directory = SegmentFormat.directory(of: segment.uid, in: servers)
         let segmentFiles = SegmentFiles(directory: directory, uid: segment.uid, files: files)
         let opened: SegmentFile

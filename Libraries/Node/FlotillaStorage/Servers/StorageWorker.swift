@@ -35,7 +35,8 @@ package final class StorageWorker: Sendable {
     ///
     /// - Parameter partBytes: the maximum size of the parts in which snapshots are sent.
     package init(
-        dataDirectory: String, limits: SegmentLimits = SegmentLimits(), partBytes: Int = 256 << 10, files: AsyncFiles
+        dataDirectory: String, limits: SegmentLimits = SegmentLimits(), partBytes: Int = 256 << 10,
+        reading: SegmentReadLimits = SegmentReadLimits(), files: AsyncFiles
     ) {
         self.partBytes = partBytes
         servers = ServersDirectory(of: dataDirectory, files: files).path
@@ -43,7 +44,7 @@ package final class StorageWorker: Sendable {
         self.dataDirectory = dataDirectory
         self.files = files
         self.limits = limits
-        reader = SegmentReader(servers: servers, files: files)
+        reader = SegmentReader(servers: servers, files: files, limits: reading)
     }
 
     package func run(_ job: StorageJob) async -> StorageOutcome {

@@ -1,0 +1,117 @@
+import FlotillaWire
+import Synchronization
+
+/// The segment files that are kept open. When there are too many, it closes the one that was least recently used.
+///
+/// No call waits while it holds the lock. A file in use stays open until its last user has released it, even if its
+/// segment was deleted.
+final class OpenSegments: Sendable {
+    private struct Key: Hashable {
+        var uid: ServerUID
+        var number: UInt64
+        var salt: UInt64
+
+        init(_ segment: Segment) {
+            uid = segment.uid
+            number = segment.number
+            salt = segment.salt
+        }
+    }
+
+    private struct Slot {
+        var key: Key
+        var users = 1
+        var lastUse: UInt64
+    }
+
+    private struct State {
+        var slots: [OpenFile: Slot] = [:]
+        /// The files that `take` finds. The others are closed once they have no user.
+        var current: [Key: OpenFile] = [:]
+        var uses: UInt64 = 0
+    }
+
+    private let capacity: Int
+    private let files: AsyncFiles
+    private let state = Mutex(State())
+
+    /// - Parameter capacity: the maximum number of open files. More stay open if they are all in use.
+    init(capacity: Int, files: AsyncFiles) {
+        precondition(capacity > 0, "a cache that holds nothing")
+        self.capacity = capacity
+        self.files = files
+    }
+
+    /// The number of open files.
+    var count: Int { state.withLock { $0.slots.count } }
+
+    /// The file of a segment; `nil` if it is not open. It must be released after use.
+    func take(_ segment: Segment) -> OpenFile? {
+        state.withLock { state in
+            guard let file = state.current[Key(segment)], let place = state.slots.index(forKey: file) else {
+                return nil
+            }
+            state.uses += 1
+            state.slots.values[place].users += 1
+            state.slots.values[place].lastUse = state.uses
+            return file
+        }
+    }
+
+    /// Adds an opened file and takes it. It replaces another file of the same segment.
+    func add(_ file: OpenFile, for segment: Segment) async {
+        await closeSurplus { state in
+            state.uses += 1
+            state.slots[file] = Slot(key: Key(segment), lastUse: state.uses)
+            state.current[Key(segment)] = file
+        }
+    }
+
+    /// Releases a file after use.
+    func release(_ file: OpenFile) async {
+        await closeSurplus { state in
+            guard let place = state.slots.index(forKey: file) else {
+                preconditionFailure("a file that nobody has taken")
+            }
+            state.slots.values[place].users -= 1
+        }
+    }
+
+    /// Closes the files of a server's segments that were deleted; all of them for `nil`.
+    func forget(_ uid: ServerUID, numbers: [UInt64]?) async {
+        await closeSurplus { state in
+            let keys = state.current.keys.filter { $0.uid == uid && numbers?.contains($0.number) ?? true }
+            for key in keys { state.current[key] = nil }
+        }
+    }
+
+    /// Makes a change, and closes the files that are not wanted after it.
+    private func closeSurplus(after change: (inout State) -> Void) async {
+        let surplus = state.withLock { state in
+            change(&state)
+            var surplus: [OpenFile] = []
+            while let (file, slot) = nextToClose(in: state) {
+                state.slots[file] = nil
+                if state.current[slot.key] == file { state.current[slot.key] = nil }
+                surplus.append(file)
+            }
+            return surplus
+        }
+        // The files were only read, so a failed close loses nothing.
+        for file in surplus { _ = try? await files.perform(.close(file)) }
+    }
+
+    private func nextToClose(in state: State) -> (key: OpenFile, value: Slot)? {
+        func oldest(where condition: (OpenFile, Slot) -> Bool) -> (key: OpenFile, value: Slot)? {
+            var found: (key: OpenFile, value: Slot)?
+            for (file, slot) in state.slots where slot.users == 0 && slot.lastUse < found?.value.lastUse ?? .max {
+                if condition(file, slot) { found = (file, slot) }
+            }
+            return found
+        }
+        if state.slots.count > state.current.count, let old = oldest(where: { state.current[$1.key] != $0 }) {
+            return old
+        }
+        return state.slots.count > capacity ? oldest { _, _ in true } : nil
+    }
+}
