@@ -187,6 +187,20 @@ tests:
           - {labels: '{alertname="FlotillaReaderTooSlow", severity="warning", node="n3"}', value: 1}
       - {expr: 'ALERTS', eval_time: 30m, exp_samples: []}
 
+  - name: a slow machine
+    interval: 10s
+    input_series:
+      - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
+      - {series: 'flotilla_slow_machine_seconds{node="n1", cluster="hall"}', values: '0.001x60 stale'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: 'count by (alertname, cluster, node) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="FlotillaSlowMachine", cluster="hall", node="n1"}', value: 1}
+      - {expr: 'ALERTS', eval_time: 12m, exp_samples: []}
+
   - name: disks
     interval: 10s
     input_series:

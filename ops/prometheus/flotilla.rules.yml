@@ -130,6 +130,16 @@ groups:
             Its machine is slower than its log, or waits for a version that not all members have (machine-upgrade). What
             it answers locally is old, and it needs memory for the entries. Look at the processor of the node, and with
             `flotilla overview --node {{ $labels.node }}` at the version of the machine.
+      - alert: FlotillaSlowMachine
+        expr: flotilla_slow_machine_seconds > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillaslowmachine
+          summary: "The machine of {{ $labels.cluster }} takes {{ $value | humanizeDuration }} for a command on {{ $labels.node }}"
+          description: >-
+            It uses more than a tenth of the node's time, and the other clusters of the node wait for it. Make the machine
+            faster, or move the cluster to nodes of its own.
       - alert: FlotillaCommandsRefused
         expr: rate(flotilla_busy_rejections_total[5m]) > 0
         for: 5m

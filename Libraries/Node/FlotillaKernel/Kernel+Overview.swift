@@ -89,8 +89,12 @@ extension Kernel {
             machine: server.creation.machine,
             state: state(of: server),
             leader: knownLeader(of: server), note: note(on: server),
-            values: positions(of: server) + server.counters.values + server.machine.overview,
+            values: positions(of: server) + server.counters.values + slowness(of: server) + server.machine.overview,
             vote: server.core.vote.flatMap { server.name(of: $0) })
+    }
+
+    private func slowness(of server: HostedServer) -> [NamedValue] {
+        server.pace.slowAverage(at: now).map { [NamedValue("slow_machine_nanoseconds", $0)] } ?? []
     }
 
     /// What is wrong with a server, or with other members of its cluster as far as it knows.

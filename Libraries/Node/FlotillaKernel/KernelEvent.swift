@@ -82,6 +82,8 @@ public enum KernelEvent: Sendable, Equatable {
     case effectDropped(ServerID, reason: String)
     /// A server has skipped a command that no leader has checked and that it can't read. `total` counts all since its start.
     case commandsSkipped(ServerID, at: LogIndex, reason: String, total: UInt64)
+    /// A state machine has begun to take much of the node's time. An entry takes `nanoseconds` on average.
+    case machineIsSlow(ServerID, nanoseconds: UInt64)
     /// A state machine has trapped on a query or a command, and the node has refused it instead of ending.
     case trapCaught(ServerID)
 

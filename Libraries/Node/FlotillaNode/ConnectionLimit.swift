@@ -4,12 +4,14 @@ import FlotillaConsensus
 /// Limits the connections of a node, since each takes one of the files that its process may have open. Without a file for
 /// its log or a snapshot, a node ends.
 struct ConnectionLimit {
-    /// How many files are left to the node. Half of all if there are few.
-    private static let ownFiles = 128
+    /// How many files are left to the node beside its open segments. Together they get half of all if there are few.
+    private static let ownFiles = 64
     /// How many connections are left to other nodes.
     private static let nodes = 64
     private static let warningInterval = Duration.seconds(60)
 
+    /// How many segments the node may keep open for reading.
+    let segments: Int
     private let most: Int
     private let mostWithClients: Int
     private var lastWarning: Instant?
@@ -17,7 +19,8 @@ struct ConnectionLimit {
     /// - Parameter openFiles: how many files the process may have open.
     init(openFiles: UInt64 = flotilla_open_files_limit()) {
         let files = Int(clamping: openFiles)
-        most = files - min(Self.ownFiles, files / 2)
+        segments = min(max(files / 16, 64), 1_024)
+        most = files - min(Self.ownFiles + segments, files / 2)
         mostWithClients = most - min(Self.nodes, most / 8)
     }
 

@@ -226,7 +226,8 @@ public final class FlotillaNode: Service {
             id: storage.directory.nodeID, name: configuration.name, incarnation: storage.directory.incarnation,
             address: configuration.advertise ?? listening)
         let worker = StorageWorker(
-            dataDirectory: storage.directory.path, limits: storage.segmentLimits, files: storage.files)
+            dataDirectory: storage.directory.path, limits: storage.segmentLimits,
+            reading: SegmentReadLimits(openFiles: ConnectionLimit().segments), files: storage.files)
         let loop = listener.eventLoop
         let directoryStart = storage.directory.start
         let (configuration, machines, logger) = (configuration, machines, logger)
@@ -240,6 +241,7 @@ public final class FlotillaNode: Service {
                 seeds: configuration.peers, recovered: recovered, seed: .random(in: .min ... .max),
                 now: NodeRuntime.now, wallClock: flotilla_wall_nanoseconds(),
                 applyMark: applyMark)
+            kernel.stopwatch = { NodeRuntime.now.nanoseconds }
             kernel.survives = SpareThread().survives
             let security = files.settings.map { settings in
                 NodeSecurity(settings, mode: files.mode, on: loop) { isPaused in listener.pauseAccepting(isPaused) }

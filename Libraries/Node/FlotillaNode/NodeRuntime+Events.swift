@@ -100,6 +100,12 @@ extension NodeRuntime {
             logger.error(
                 "\(server) has skipped the command at index \(index), which it can't read (\(total) skipped in all): \(reason)"
             )
+        case .machineIsSlow(let server, let nanoseconds):
+            logger.warning(
+                """
+                the state machine of \(server) is slow: an entry takes \(nanoseconds / 1_000) µs on average, which delays \
+                the other clusters of this node
+                """)
         case .trapCaught(let server):
             logger.error(
                 "the state machine of \(server) has trapped on a query, or while it read a command; that call was refused"

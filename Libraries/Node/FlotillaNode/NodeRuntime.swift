@@ -161,9 +161,12 @@ final class NodeRuntime {
         guard !isStopped else { return }
         let more = kernel.endTurn()
         performOutput()
-        scheduleWakeUp()
-        if more { scheduleTurn() }
+        scheduleWakeUp(at: more ? min(kernel.deadline, Self.now + Self.pauseBetweenTurns) : kernel.deadline)
     }
+
+    /// The event loop looks at its sockets only when no task is due. Without this pause, a server that needs many turns
+    /// would keep the node from hearing anybody.
+    private static let pauseBetweenTurns = Duration.microseconds(20)
 
     private func performOutput() {
         // Before the records, because a new server may reuse an identity that becomes free here.
@@ -198,8 +201,7 @@ final class NodeRuntime {
         threads.run(job, by: worker) { outcome in loop.execute { bound.value.jobEnded(outcome) } }
     }
 
-    private func scheduleWakeUp() {
-        let deadline = kernel.deadline
+    private func scheduleWakeUp(at deadline: Instant) {
         if let wakeUpTime, wakeUpTime <= deadline { return }
         wakeUp?.cancel()
         wakeUpTime = deadline

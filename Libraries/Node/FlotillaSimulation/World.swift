@@ -384,6 +384,7 @@ package final class World {
             report.count("damaged servers")
             guard machines == nil, !computers[host].isDamaged, !errs(server, on: host) else { break }
             fail(.recovery, "\(server) asks to be replaced, on a disk that nobody has damaged: \(reason)")
+        case .machineIsSlow: report.count("slow machines")
         case .commandsSkipped: report.count("skipped commands")
         case .memberMoved: report.count("members moved")
         case .moveEndedEarly: report.count("moves that ended early")

@@ -76,6 +76,11 @@ struct FleetMetrics {
         var sums = node.retired
         var behind: UInt64 = 0
         for server in overview.servers {
+            // A node has a handful of these at most, since each takes a tenth of its time.
+            if let nanoseconds = server["slow_machine_nanoseconds"] {
+                let value = NamedValue("slow_machine_nanoseconds", nanoseconds)
+                text.add(value, prefix: "flotilla_", [label, ("cluster", "\(server.cluster)")])
+            }
             behind = max(
                 behind, (server["commit_index"] ?? 0) - min(server["commit_index"] ?? 0, server["applied_index"] ?? 0))
             for (name, count) in server.counts { sums[name, default: 0] &+= count }

@@ -76,6 +76,7 @@ enum MetricHelp {
         "session_events_total": "Events that were sent to client sessions.",
         "dropped_session_events_total": "Events for client sessions that were dropped.",
         "aux_commands_total": "What was said to members' own parts of machines.",
+        "slow_machine_nanoseconds": "The average time that a slow state machine takes for an entry.",
         "reclaims_total": "How often servers have given disk space back.",
         "log_readers_given_up_total": "Members and archivers that were too far behind to keep the log for them.",
         "appends_held_back_total": "Messages of leaders that followers had no room for.",

@@ -37,15 +37,15 @@ extension Kernel {
             server.pending.mayWait(from: first, through: end)
             || server.monitors.notifications.first.map { $0.index <= end } ?? false
         applyMark.begin(server.uid, from: first, through: last)
-        for slice in slices where server.failure == nil {
-            server.storage.bytesSinceSnapshot += slice.readableBytes
-            appliedBytes &+= slice.readableBytes
+        applyForOneTurn(slices, to: server) { part in
+            server.storage.bytesSinceSnapshot += part.readableBytes
+            appliedBytes &+= part.readableBytes
             apply(
-                slice, to: server, isAwaited: isAwaited, isCompared: isCompared,
+                part, to: server, isAwaited: isAwaited, isCompared: isCompared,
                 skipsEffects: first <= effectsSkippedThrough, effects: &effects)
         }
         applyMark.end(server.uid, through: server.applied)
-        if joined != nil { server.monitors.isMember = true }
+        if let joined, server.applied >= joined { server.monitors.isMember = true }
         server.commitClock.applied(through: server.applied, at: now, into: &commitLatency)
         // Before the effects: their messages go to clients that were heard before their sessions were known here.
         if !server.sessions.earlyKeepAlives.isEmpty { attachEarlyClients(of: server) }
@@ -61,6 +61,25 @@ extension Kernel {
         if isCompared, server.failure == nil { compare(server) }
         takeSnapshotIfDue(of: server)
         return hasMoreToApply(server)
+    }
+
+    /// Passes entries to `apply`, a few at a time, until the machine has had its time of this turn or has halted.
+    private func applyForOneTurn(_ slices: [ByteBuffer], to server: HostedServer, _ apply: (ByteBuffer) -> Void) {
+        let began = stopwatch()
+        var spent: UInt64 = 0
+        turn: for var slice in slices {
+            while slice.readableBytes > 0 {
+                guard server.failure == nil, spent < ApplyPace.turnNanoseconds else { break turn }
+                let before = server.applied
+                apply(slice.readEntries(atMost: server.pace.entriesPerCall))
+                let taken = stopwatch() - began - spent
+                server.pace.note(entries: server.applied - before, nanoseconds: taken, isProven: !server.mayTrap)
+                spent += taken
+            }
+        }
+        if let average = server.pace.endPeriodIfDue(at: now) {
+            output.events.append(.machineIsSlow(server.creation.id, nanoseconds: average))
+        }
     }
 
     /// Whether there are entries to apply for which no read from segments is under way.

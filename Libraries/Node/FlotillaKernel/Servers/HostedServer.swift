@@ -54,6 +54,7 @@ package final class HostedServer {
     package internal(set) var machine: HostedMachine
     package internal(set) var applied: LogIndex = .zero
     var appliedTerm: Term = .zero
+    var pace = ApplyPace()
     /// The applied index in the write-ahead log. After a restart it is ahead of `applied` until the log is replayed.
     var recordedApplied: LogIndex
     /// How far it was when it was last started.

@@ -132,6 +132,14 @@ package final class NodeProcess: Party, @unchecked Sendable {
             seeds: world.computers.map { ($0.name, $0.addressInSettings) }, recovered: recovered,
             seed: computer.random.bits(), now: localTime, wallClock: computer.clock.wall(at: scheduler.now))
         kernel?.setAccess(world.accessRules)
+        // After some starts machines seem slow, so that turns end in the middle of runs.
+        if directory.start.number.isMultiple(of: 3) {
+            var nanoseconds: UInt64 = 0
+            kernel?.stopwatch = {
+                nanoseconds += 400_000
+                return nanoseconds
+            }
+        }
         // The oldest code stands for an earlier release, which does not identify its program.
         if code != .oldest { kernel?.programIsKnown(UInt64(highestVersion.rawValue) + 1) }
         world.trace.add(
@@ -140,9 +148,12 @@ package final class NodeProcess: Party, @unchecked Sendable {
         world.report.note(recovered.report)
         phase = .serving
         if let files {
+            // After some starts segments are closed and forgotten early.
+            let isShort = directory.start.number.isMultiple(of: 2)
+            let reading = isShort ? SegmentReadLimits(openFiles: 2, indexBytes: 16 << 10) : SegmentReadLimits()
             worker = StorageWorker(
                 dataDirectory: directory.path, limits: world.plan.options.segmentLimits,
-                partBytes: world.plan.options.partBytes, files: files)
+                partBytes: world.plan.options.partBytes, reading: reading, files: files)
         }
         openLog(settings: settings, mode: mode, recovered: recovered)
         world.network.listen(computer.number) { [self] end in accept(end) }

@@ -65,6 +65,23 @@ enum EntryRun {
     }
 }
 
+extension ByteBuffer {
+    /// Takes the first entries out of verified ones, as a slice that shares memory.
+    package mutating func readEntries(atMost count: Int) -> ByteBuffer {
+        let length = withUnsafeReadableBytes { bytes in
+            guard bytes.count > count * EntryHeader.byteCount, let base = bytes.baseAddress else { return bytes.count }
+            var (offset, left) = (0, count)
+            while left > 0, bytes.count - offset >= EntryHeader.byteCount {
+                offset += EntryRun.length(at: base + offset)
+                left -= 1
+            }
+            return offset
+        }
+        guard length > 0, let entries = readSlice(length: length) else { preconditionFailure("entries end early") }
+        return entries
+    }
+}
+
 extension EntriesRecord {
     /// Splits the entries into runs of at most `limit` bytes each, unless a single entry is longer.
     func split(limit: Int) -> [EntriesRecord] {
