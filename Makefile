@@ -2,12 +2,12 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create benchmarks \
-	simulate simulate-coverage mutants chaos soak compose-test programs package install clean \
+.PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours \
+	benchmarks simulate simulate-coverage mutants chaos soak compose-test programs package install clean \
 	test-sources test-build test-suites test-worlds test-pieces test-outside
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs \
-	Benchmarks/Creation Benchmarks/Halls Benchmarks/ThreeNodes
+	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/ThreeNodes
 SEEDS ?= 1..10000
 # Where `make install` puts things; DESTDIR stands for the root of the system.
 PREFIX ?= /usr/local
@@ -147,6 +147,12 @@ bench-create: ## measures `create` on nodes that have 100 and 10,000 clusters (F
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
 	swift build -c release $(PIECES) --product creation
 	.build/pieces/release/creation $(FLAGS)
+
+bench-neighbours: ## measures a cluster beside a slow machine (FLAGS="1000 10": microseconds a command, seconds)
+	ops/need-packages $(LIBRARIES)
+	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
+	swift build -c release $(PIECES) --product neighbours
+	.build/pieces/release/neighbours $(FLAGS)
 
 benchmarks: ## measures everything that docs/benchmarks shows, and keeps it there; takes up to an hour
 	ops/need-packages $(LIBRARIES) python3 $(PEERS)

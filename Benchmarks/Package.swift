@@ -44,6 +44,9 @@ let package = Package(
             dependencies: ["Halls", "ThreeNodes", .product(name: "FlotillaClient", package: "flotilla")],
             path: "Codecs", swiftSettings: swift),
         .executableTarget(
+            name: "neighbours", dependencies: ["ThreeNodes", .product(name: "FlotillaClient", package: "flotilla")],
+            path: "Neighbours", swiftSettings: swift),
+        .executableTarget(
             name: "creation", dependencies: ["Halls", "ThreeNodes", .product(name: "Flotilla", package: "flotilla")],
             path: "Creation", swiftSettings: swift),
     ]

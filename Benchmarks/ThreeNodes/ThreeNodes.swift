@@ -1,5 +1,6 @@
 import FlotillaClient
 import FlotillaMachine
+import FlotillaMachines
 import FlotillaNode
 import FlotillaWire
 import Foundation
@@ -32,6 +33,8 @@ package struct ThreeNodes: Sendable {
         var machines = MachineRegistry()
         machines.register(HallByHand.self, as: "by-hand")
         machines.register(CodableHall.self, as: "codable")
+        machines.register(SlowMachine.self, as: "slow")
+        machines.register(Counter.self, as: "counter")
         var logger = Logger(label: "benchmark")
         logger.logLevel = .warning
         var running: [Task<Void, any Error>] = []
@@ -56,11 +59,11 @@ package struct ThreeNodes: Sendable {
 
     private static func names() throws -> [NodeName] { try ["n1", "n2", "n3"].map { try NodeName($0) } }
 
-    /// Starts a cluster on all of them.
+    /// Starts a cluster on all of them. By default it has the name of its machine.
     package func start<Machine: StateMachine>(
-        _ machine: String, of type: Machine.Type
+        _ machine: String, as name: String? = nil, of type: Machine.Type
     ) async throws -> ClusterClient<Machine> {
-        let name = try ClusterName(machine)
+        let name = try ClusterName(name ?? machine)
         _ = try await client.startCluster(name, machine: machine, nodes: try Self.names(), timeout: .seconds(20))
         return client.cluster(name, of: type)
     }

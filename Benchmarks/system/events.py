@@ -1,9 +1,9 @@
 """The rows that are about what happens: a leader dies, a node starts again, a member is added, clients return, many
 clusters start and do nothing."""
-import json, resource, signal, statistics, subprocess, tempfile, time
+import argparse, json, resource, signal, statistics, subprocess, tempfile, time
 
 from fleet import Fleet
-from processes import Usage, end_with_parent
+from processes import Usage, cpu_seconds, end_with_parent
 
 
 class Failover:
@@ -127,6 +127,29 @@ class NewMember:
             return {"keys": keys, "caught_up_ms": (time.monotonic() - began) * 1000}
 
 
+class LargeStore:
+    """The processor time that one member takes for a get and for a key of `list`. Its keys were written in scattered
+    order, so each value is somewhere else in its segments."""
+
+    listed = 200_000
+
+    def __init__(self, millions: int) -> None:
+        self.keys, self.name = millions * 1_000_000, "store/%dm" % millions
+
+    def run(self, options: argparse.Namespace, tls: bool = False) -> dict[str, float]:
+        with Fleet(None, tls=tls, count=1) as fleet:
+            fleet.start_cluster("bench", "kv")
+            # The factor has no divisor in common with the number of keys, so each key comes once.
+            fleet.import_named("bench", (b"bench/%d" % (number * 7_368_787 % self.keys) for number in range(self.keys)))
+            fleet.run("snapshot", "bench", "--node", "n1")
+            gets = fleet.bench("--cluster", "bench", "--mix", "get", "--keys", self.keys, "--keys-exist", "--warm-up", 3,
+                               "--seconds", options.seconds)
+            before = cpu_seconds(fleet.nodes["n1"].pid)
+            fleet.run("list", "--cluster", "bench", "--limit", self.listed)
+            return {"segments": fleet.segment_count(), "get_us": gets["cpu_s_per_million"],
+                    "list_us": (cpu_seconds(fleet.nodes["n1"].pid) - before) * 1e6 / self.listed}
+
+
 class ReturningClients:
     """A node is killed and started again, so all its clients connect at once. Each client puts twice a second."""
 
@@ -173,4 +196,4 @@ class ReturningClients:
             time.sleep(0.1)
 
 
-EVENTS = [Failover(), Restart(), NewMember(), ReturningClients(), Idle(1000), Idle(10_000)]
+EVENTS = [Failover(), Restart(), NewMember(), LargeStore(1), LargeStore(10), ReturningClients(), Idle(1000), Idle(10_000)]

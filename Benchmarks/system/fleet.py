@@ -1,7 +1,8 @@
 """Nodes on this machine, with their data on its disk."""
 import json, os, shutil, subprocess, time
+from collections.abc import Iterable
 
-from processes import ROOT, Process, Usage, end_with_parent, free_ports
+from processes import ROOT, Process, Usage, end_with_parent, free_ports, written_bytes
 
 BIN = os.environ.get("FLOTILLA_BIN", os.path.join(ROOT, ".build/release"))
 DATA = os.environ.get("FLOTILLA_DATA", os.path.join(ROOT, ".bench"))
@@ -85,10 +86,14 @@ class Fleet:
 
     def import_keys(self, cluster, count):
         """Puts so many keys with values of 256 bytes."""
+        self.import_named(cluster, (b"key-%07d" % key for key in range(count)))
+
+    def import_named(self, cluster: str, keys: Iterable[bytes]) -> None:
+        """Puts these keys with values of 256 bytes."""
         importer = subprocess.Popen(self.command("import", "-", "--cluster", cluster), stdin=subprocess.PIPE,
                                     stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        for key in range(count):
-            importer.stdin.write(b"key-%07d\t%s\n" % (key, b"x" * 256))
+        for key in keys:
+            importer.stdin.write(b"%s\t%s\n" % (key, b"x" * 256))
         importer.stdin.close()
         if importer.wait() != 0:
             raise RuntimeError("the import has failed")
@@ -107,10 +112,16 @@ class Fleet:
                     raise RuntimeError("%s has not made %d files ready" % (name, self.prepared))
                 time.sleep(0.05)
 
+    def segment_count(self) -> int:
+        """How many segments all nodes have."""
+        return sum(file.endswith(".seg") for _, _, files in os.walk(DATA) for file in files)
+
     def bench(self, *arguments):
-        """What `flotilla bench` reports, with processor seconds of the nodes, and of itself, for a million operations."""
+        """What `flotilla bench` reports, with processor seconds of the nodes, and of itself, for a million operations, and
+        with all bytes that the nodes have written to the disk for one."""
         command = self.command("bench", "--output", "json", *arguments)
-        with Usage(node.pid for node in self.nodes.values()) as usage:
+        pids = [node.pid for node in self.nodes.values()]
+        with Usage(pids) as usage, Usage(pids, written_bytes) as written:
             client = subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, preexec_fn=end_with_parent)
             with Usage([client.pid]) as own:
                 output, errors = client.communicate(timeout=600)
@@ -121,6 +132,7 @@ class Fleet:
         millions = max(report["operations"], 1) / 1e6
         report["cpu_s_per_million"] = usage.between(*window) / millions
         report["client_cpu_s_per_million"] = own.between(*window) / millions
+        report["written_bytes"] = round(written.between(*window) / millions / 1e6)
         report["memory_mib"] = max(node.memory("VmHWM") for node in self.nodes.values())
         report["command"] = " ".join(os.path.basename(part) if part == command[0] else part for part in command)
         return report

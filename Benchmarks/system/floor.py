@@ -28,12 +28,12 @@ def add(report, directory, seconds):
     """Adds to a report of writes how far it is from the floor.
 
     The floor of a latency is one durable write of all values in flight and one round trip with them. The share of the disk is
-    what the three members write together, of what the disk takes in durable writes of 1 MiB."""
+    all that the three nodes write, of what the disk takes in durable writes of 1 MiB."""
     floor = measure(report["in_flight"] * max(report["value_size"], 1), directory, seconds)
     sequential = measure(1 << 20, directory, seconds)
     floor["latency_us"] = floor["write_us"] + floor["round_trip_us"]
     floor["disk_mb_per_s"] = sequential["bytes"] / sequential["write_us"]
     report["floor"] = floor
     report["times_floor"] = report["latency_ms"]["p50"] * 1000 / floor["latency_us"]
-    written = 3 * report["throughput"] * report["value_size"] / 1e6
+    written = report["throughput"] * report["written_bytes"] / 1e6
     report["disk_percent"] = 100 * written / floor["disk_mb_per_s"]

@@ -1,5 +1,5 @@
 """The rows that are loads: as many operations as can be, with so many of them open at a time."""
-import contextlib, os, signal, threading
+import contextlib, os, signal, threading, time
 from dataclasses import dataclass
 
 from fleet import Fleet
@@ -16,7 +16,7 @@ class Load:
     clusters: int = 0
     # Something that goes on while it is measured.
     beside: object = None
-    # Files of the log that are ready before it begins, so that none is written for the first time beside it.
+    # Files of the log that are ready before it begins. A longer run also writes those that replace the used ones.
     prepared: int = 0
     # The shortest measurement that shows what the row is about.
     least_seconds: float = 0
@@ -33,7 +33,7 @@ class Load:
             fleet.await_files()
             with (self.beside or no_disturbance)(fleet) as notes:
                 report = fleet.bench(*self.arguments(seconds))
-            return report | notes
+            return report | notes | {"segments": fleet.segment_count()}
 
     def arguments(self, seconds):
         arguments = ["--cluster", "bench", "--mix", self.mix, "--in-flight", self.in_flight, "--seconds", seconds]
@@ -67,14 +67,16 @@ def one_follower_stopped(fleet):
 
 @contextlib.contextmanager
 def snapshots(fleet):
-    """Every member takes one snapshot after the other, of up to a million keys."""
+    """Every member takes a snapshot every three seconds, of up to a million keys."""
     fleet.bench("--cluster", "bench", "--in-flight", 5000, "--connections", 4, "--keys", 1_000_000, "--seconds", 3)
     notes, is_over = {"snapshots": 0}, threading.Event()
 
     def take(name):
         while not is_over.is_set():
+            began = time.monotonic()
             fleet.run("snapshot", "bench", "--node", name)
             notes["snapshots"] += 1
+            is_over.wait(began + 3 - time.monotonic())
 
     threads = [threading.Thread(target=take, args=(name,)) for name in fleet.addresses]
     for thread in threads:
@@ -99,11 +101,12 @@ LOADS = [
     *(Load("get-leader/%d" % number, mix="get", consistency="leader") for number in [64, 1000]),
     *(Load("get-local/%d" % number, mix="get", consistency="local") for number in [64, 1000]),
     *(Load("mixed/%d" % number, mix="mixed") for number in [64, 1000]),
-    Load("clusters-100/1000", clusters=100),
-    Load("clusters-1000/1000", clusters=1000),
-    Load("clusters-1000/5000", clusters=1000),
+    # Small servers write their first segments only after several files of the log are full.
+    Load("clusters-100/1000", clusters=100, prepared=4, least_seconds=60),
+    Load("clusters-1000/1000", clusters=1000, prepared=4, least_seconds=60),
+    Load("clusters-1000/5000", clusters=1000, prepared=4, least_seconds=60),
     Load("clusters-10000/10000", clusters=10_000),
     # The node counts as down after three seconds: both what is before and what is after belong to it.
     *(Load("slow-follower/%d" % number, beside=one_follower_stopped, least_seconds=6) for number in [64, 1000]),
-    *(Load("snapshots/%d" % number, beside=snapshots, prepared=32) for number in [64, 1000]),
+    *(Load("snapshots/%d" % number, beside=snapshots, prepared=32, least_seconds=12) for number in [64, 1000]),
 ]

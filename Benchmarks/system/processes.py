@@ -66,10 +66,20 @@ def cpu_seconds(pid):
     return (int(fields[11]) + int(fields[12])) / TICKS
 
 
-class Usage:
-    """Notes twenty times a second how much processor time some processes have taken."""
+def written_bytes(pid: int) -> int:
+    """How many bytes a process has sent to disks; 0 once it is gone."""
+    try:
+        with open("/proc/%d/io" % pid) as lines:
+            return next(int(line.split()[1]) for line in lines if line.startswith("write_bytes:"))
+    except OSError:
+        return 0
 
-    def __init__(self, pids):
+
+class Usage:
+    """Notes twenty times a second how much some processes have used: processor time, or what `measure` counts."""
+
+    def __init__(self, pids, measure=cpu_seconds):
+        self.measure = measure
         self.pids, self.samples, self.is_over = list(pids), [], threading.Event()
         self.thread = threading.Thread(target=self.run, daemon=True)
 
@@ -83,7 +93,7 @@ class Usage:
 
     def run(self):
         while True:
-            self.samples.append((time.monotonic_ns(), sum(map(cpu_seconds, self.pids))))
+            self.samples.append((time.monotonic_ns(), sum(map(self.measure, self.pids))))
             if self.is_over.wait(0.05):
                 return
 

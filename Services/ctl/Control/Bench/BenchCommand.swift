@@ -45,6 +45,7 @@ struct BenchCommand: ControlCommand {
     var clusters: Int?
     @Option(help: ArgumentHelp("How long to run before measuring.", valueName: "seconds")) var warmUp: Double = 1
     @Option(help: "How many different keys are used, in all clusters together.") var keys = 10_000
+    @Flag(help: "Do not put the keys before reading them: bench/0, bench/1 and so on exist.") var keysExist = false
     @Option(
         help: ArgumentHelp("How many operations are begun in a second, if not as many as can be.", valueName: "number"))
     var rate: Double?
@@ -124,7 +125,7 @@ struct BenchCommand: ControlCommand {
             lanes = try await makeLanes(clients, names, of: Counter.self) { CounterWork(plan, client: $0) }
         } else {
             let keys = (0..<max(1, keys / names.count)).map { KeyValue.Key("bench/\($0)") }
-            if mix != .put {
+            if mix != .put, !keysExist {
                 context.errors.line("writing \(keys.count * names.count) keys first")
                 _ = try await inParallel(names) { name in
                     try await fill(global.cluster(clients[0], mix.machine, named: name), keys, plan.value)

@@ -1,0 +1,79 @@
+import FlotillaClient
+import FlotillaMachines
+import Foundation
+import ThreeNodes
+
+/// neighbours [MICROSECONDS [SECONDS]]: the latency of a counter, alone and beside a machine that takes so long for a
+/// command and has 1,000 in flight. Fifty idle clusters show whether there are elections. Ends with 1 if there is one, or
+/// if the p99 is above 25 ms.
+@main struct Neighbours {
+    static let goal = Duration.milliseconds(25)
+
+    static func main() async throws {
+        let numbers = CommandLine.arguments.dropFirst().map { Int($0) ?? 0 }
+        guard numbers.count <= 2, numbers.allSatisfy({ $0 > 0 }) else {
+            print("usage: neighbours [MICROSECONDS [SECONDS]]")
+            exit(2)
+        }
+        let (microseconds, seconds) = (numbers.first ?? 1_000, numbers.dropFirst().first ?? 10)
+        let isMet = try await ThreeNodes.run(in: ".bench/neighbours-\(ProcessInfo.processInfo.processIdentifier)") {
+            nodes in
+            let slow = try await nodes.start("slow", of: SlowMachine.self)
+            let counter = try await nodes.start("counter", of: Counter.self)
+            var all = [counter]
+            for number in 1...50 {
+                all.append(try await nodes.start("counter", as: "idle-\(number)", of: Counter.self))
+            }
+            let before = try await terms(of: all)
+            _ = try await p99(of: counter, seconds, named: "alone")
+            let end = ContinuousClock.now + .seconds(seconds)
+            async let commands = keepBusy(slow, microseconds: Int64(microseconds), until: end)
+            let beside = try await p99(of: counter, seconds, named: "beside the slow machine")
+            print("the slow machine has applied \(try await commands) commands")
+            let elections = try await terms(of: all) - before
+            print("new terms in the other clusters: \(elections)")
+            return elections == 0 && beside <= goal
+        }
+        if !isMet { exit(1) }
+    }
+
+    static func terms(of clusters: [ClusterClient<Counter>]) async throws -> UInt64 {
+        var sum: UInt64 = 0
+        for cluster in clusters { sum += try await cluster.process(Counter.Command(amount: 0)).term.rawValue }
+        return sum
+    }
+
+    /// Sends one command after the other, and prints their latencies.
+    static func p99(of counter: ClusterClient<Counter>, _ seconds: Int, named name: String) async throws -> Duration {
+        var times: [Duration] = []
+        let end = ContinuousClock.now + .seconds(seconds)
+        repeat {
+            let start = ContinuousClock.now
+            _ = try await counter.process(Counter.Command(amount: 1), timeout: .seconds(60))
+            times.append(ContinuousClock.now - start)
+        } while ContinuousClock.now < end
+        times.sort()
+        let shown = [times.count / 2, times.count * 99 / 100, times.count - 1].map { times[$0] / .milliseconds(1) }
+        print("\(name): \(times.count) commands,", String(format: "p50 %.1f, p99 %.1f, max %.1f ms", arguments: shown))
+        return times[times.count * 99 / 100]
+    }
+
+    /// - Returns: how many commands were answered.
+    static func keepBusy(
+        _ slow: ClusterClient<SlowMachine>, microseconds: Int64, until end: ContinuousClock.Instant
+    ) async throws -> Int {
+        try await withThrowingTaskGroup(of: Int.self) { group in
+            for _ in 0..<1_000 {
+                group.addTask {
+                    var done = 0
+                    while ContinuousClock.now < end {
+                        _ = try await slow.process(microseconds, timeout: .seconds(60))
+                        done += 1
+                    }
+                    return done
+                }
+            }
+            return try await group.reduce(0, +)
+        }
+    }
+}
