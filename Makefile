@@ -124,7 +124,7 @@ bench: ## measures fresh three-node fleets on this machine (FLAGS="--quick", FLA
 	swift build -c release
 	Benchmarks/scripts/bench $(FLAGS)
 
-bench-peers: ## the same load on etcd and on Flotilla in turns, and the ratios (FLAGS="put/64")
+bench-peers: ## the same load on etcd or Ra and on Flotilla in turns, and the ratios (FLAGS="put/64 'ra-*'")
 	ops/need-packages $(LIBRARIES) python3 $(PEERS)
 	swift build -c release
 	Benchmarks/scripts/bench-peers $(FLAGS)
