@@ -44,7 +44,7 @@ def install() -> Path:
         return prefix
     if not shutil.which("micromamba"):
         raise Unavailable(
-            "micromamba is missing. Install it, or set FLOTILLA_RA to an environment with conda-forge's "
+            "micromamba is missing. Install it, or set RA_ENVIRONMENT to an environment with conda-forge's "
             + " and ".join(PACKAGES)
         )
     print(f"installing {' '.join(PACKAGES)} from conda-forge into {prefix}", file=sys.stderr)
@@ -61,7 +61,7 @@ class Environment:
     """Erlang, Ra, and the benchmark's modules compiled for them."""
 
     def __init__(self) -> None:
-        named = os.environ.get("FLOTILLA_RA")
+        named = os.environ.get("RA_ENVIRONMENT")
         self.prefix = Path(named).resolve() if named else install()
         self.erl = self.find("bin/erl")
         libraries = [self.find(f"lib/rabbitmq/plugins/{name}-[0-9]*/ebin") for name in LIBRARIES]
