@@ -87,6 +87,17 @@ private enum Sample {
         return Set(text.split(separator: "\n").map(String.init))
     }
 
+    @Test func `a slow machine is named, and a node without one shows 0`() throws {
+        var slow = try Sample.server("a", on: "n1", state: "leader")
+        slow.values.append(NamedValue("slow_machine_nanoseconds", 1_500_000))
+        let shown = lines(Fleet(nodes: [try Sample.node("n1", [slow]), try Sample.node("n2", [])]))
+        #expect(
+            shown.filter { $0.hasPrefix("flotilla_slow_machine_seconds") } == [
+                "flotilla_slow_machine_seconds{node=\"n1\",cluster=\"a\"} 0.0015",
+                "flotilla_slow_machine_seconds{node=\"n2\"} 0",
+            ])
+    }
+
     @Test func `nodes, sums and lags are shown, single servers are not`() throws {
         let shown = lines(try Sample.fleet())
         for line in [

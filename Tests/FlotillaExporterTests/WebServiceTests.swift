@@ -29,8 +29,8 @@ import Testing
             let second = try WebService(
                 at: NodeAddress(host: "127.0.0.1", port: UInt16(port)), name: "second", security: nil,
                 logger: Logger(label: "web") { _ in SwiftLogNoOpLogHandler() }, addPages: { _ in })
-            let error = await #expect(throws: FlotillaError.self) { try await second.run() }
-            #expect(error?.message == "can't listen on 127.0.0.1:\(port): Address already in use")
+            let error = await #expect(throws: (any Error).self) { try await second.run() }
+            #expect(error.map { "\($0)" } == "can't listen on 127.0.0.1:\(port): Address already in use")
         }
     }
 

@@ -47,10 +47,17 @@ package struct WebService: Service {
     /// - Throws: if it can't listen.
     package func run() async throws {
         do { try await application.run() } catch let error as IOError {
-            throw FlotillaError(
-                .unreachable, "can't listen on \(address): \(String(cString: strerror(error.errnoCode)))")
+            throw ListenFailure(address: address, reason: String(cString: strerror(error.errnoCode)))
         }
     }
+}
+
+/// A service can't listen on its address. It is no `FlotillaError`, so that the program ends with status 1.
+private struct ListenFailure: Error, CustomStringConvertible {
+    let address: NodeAddress
+    let reason: String
+
+    var description: String { "can't listen on \(address): \(reason)" }
 }
 
 extension Response {

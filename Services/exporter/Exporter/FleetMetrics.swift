@@ -64,6 +64,16 @@ struct FleetMetrics {
         }
     }
 
+    /// A node has a handful of these at most, since each takes a tenth of its time.
+    private func addSlowMachines(of overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText) {
+        let name = "slow_machine_nanoseconds"
+        let slow = overview.servers.compactMap { server in server[name].map { ("\(server.cluster)", $0) } }
+        if slow.isEmpty { text.add(NamedValue(name, 0), prefix: "flotilla_", [label]) }
+        for (cluster, nanoseconds) in slow {
+            text.add(NamedValue(name, nanoseconds), prefix: "flotilla_", [label, ("cluster", cluster)])
+        }
+    }
+
     private func addServers(
         of node: Fleet.Node, _ overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText
     ) {
@@ -73,14 +83,10 @@ struct FleetMetrics {
                 [label, ("state", state)],
                 Double(overview.servers.count { $0.state == state }))
         }
+        addSlowMachines(of: overview, label, to: &text)
         var sums = node.retired
         var behind: UInt64 = 0
         for server in overview.servers {
-            // A node has a handful of these at most, since each takes a tenth of its time.
-            if let nanoseconds = server["slow_machine_nanoseconds"] {
-                let value = NamedValue("slow_machine_nanoseconds", nanoseconds)
-                text.add(value, prefix: "flotilla_", [label, ("cluster", "\(server.cluster)")])
-            }
             behind = max(
                 behind, (server["commit_index"] ?? 0) - min(server["commit_index"] ?? 0, server["applied_index"] ?? 0))
             for (name, count) in server.counts { sums[name, default: 0] &+= count }
