@@ -221,7 +221,7 @@ public final class Kernel {
     /// Runs code so that a trap in it does not end the process, and returns whether it came to its end. Set by the runtime.
     package var survives: ((@escaping () -> Void) -> Bool)?
     /// Nanoseconds that only go up, also within a turn. The owner sets it, so that a slow machine does not hold up the
-    /// others. It decides how many entries a turn applies, and nothing else.
+    /// others. It decides how many entries a turn applies, and which machines are reported as slow.
     package var stopwatch: () -> UInt64 = { 0 }
 
     // MARK: Storage

@@ -42,6 +42,7 @@ struct SegmentOutline: Sendable {
         let start = header.tailOffset + UInt64(SegmentIndex.headBytes + positions.lowerBound * SegmentIndex.recordBytes)
         let memory = memory(count)
         defer { giveBack(memory) }
+        // The caller then verifies the whole file, which reports an error that lasts.
         guard (try? await files.read(file, at: start, count: count, into: memory)) == count else { return nil }
         let part = bare.part(from: positions.lowerBound, records: Array(memory.bytes[..<count]))
         let isIntact = blocks.allSatisfy {

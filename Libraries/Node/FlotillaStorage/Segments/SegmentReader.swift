@@ -197,6 +197,7 @@ extension SegmentReader {
     /// Takes the open file of a segment, or opens it again if it still has the same header.
     private func take(_ segment: Segment, _ outline: SegmentOutline) async -> OpenFile? {
         if let file = open.take(segment) { return file }
+        // After any error here, `verify` opens and reads the file again, and reports an error that lasts.
         guard let file = try? await files.open(outline.path) else { return nil }
         let memory = takeMemory(SegmentHeader.byteCount)
         defer { giveBack(memory) }
