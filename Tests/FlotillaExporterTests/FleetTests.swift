@@ -92,7 +92,7 @@ private enum Sample {
         slow.values.append(NamedValue("slow_machine_nanoseconds", 1_500_000))
         let shown = lines(Fleet(nodes: [try Sample.node("n1", [slow]), try Sample.node("n2", [])]))
         #expect(
-            shown.filter { $0.hasPrefix("flotilla_slow_machine_seconds") } == [
+            shown.filter { $0.hasPrefix("flotilla_slow_machine_seconds") }.sorted() == [
                 "flotilla_slow_machine_seconds{node=\"n1\",cluster=\"a\"} 0.0015",
                 "flotilla_slow_machine_seconds{node=\"n2\"} 0",
             ])
