@@ -90,4 +90,7 @@ uint64_t flotilla_monotonic_nanoseconds(void);
 /// Nanoseconds since 1970 by the wall clock.
 uint64_t flotilla_wall_nanoseconds(void);
 
+/// Has the processor fetch the memory at an address into its cache, without waiting for it. Any address will do.
+static inline void flotilla_prefetch(uintptr_t address) { __builtin_prefetch((const void *)address, 0, 2); }
+
 #endif

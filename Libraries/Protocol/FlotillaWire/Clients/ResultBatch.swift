@@ -13,9 +13,11 @@ public enum ResultBatch {
 
     /// Appends the head. `setCount` fills in the number of results afterwards.
     public static func begin(server: ServerUID, term: Term, into buffer: inout ByteBuffer) {
-        buffer.writeIdentifier(server)
-        buffer.writeLittle(term.rawValue)
-        buffer.writeLittle(UInt64(0))
+        buffer.writeFields(limit: headByteCount) { fields in
+            fields.write(server)
+            fields.write(term.rawValue)
+            fields.write(UInt64(0))
+        }
     }
 
     /// Fills in the number of results of the batch whose head is at `start`.

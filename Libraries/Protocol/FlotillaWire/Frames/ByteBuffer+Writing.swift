@@ -4,7 +4,37 @@ extension ByteBuffer {
     /// Appends an integer, little-endian.
     @inlinable
     public mutating func writeLittle<Number: FixedWidthInteger>(_ value: Number) {
-        writeInteger(value, endianness: .little)
+        writeInPlace(atMost: MemoryLayout<Number>.size) { room in
+            room.baseAddress?.storeBytes(of: value.littleEndian, as: Number.self)
+            return MemoryLayout<Number>.size
+        }
+    }
+
+    /// Appends bytes, at half the cost of `writeBytes` if they are few.
+    @inlinable
+    package mutating func writeRaw(_ bytes: UnsafeRawBufferPointer) {
+        guard let source = bytes.baseAddress else { return }
+        writeInPlace(atMost: bytes.count) { room in
+            room.baseAddress?.copyMemory(from: source, byteCount: bytes.count)
+            return bytes.count
+        }
+    }
+
+    /// Appends the readable bytes of another buffer in the same way.
+    @inlinable
+    package mutating func writeRaw(_ other: ByteBuffer) { other.withUnsafeReadableBytes { writeRaw($0) } }
+
+    /// Like `writeWithUnsafeMutableBytes`, with fewer checks where the buffer has the room already.
+    ///
+    /// - Parameter write: gets at least `limit` bytes, and returns how many it has written.
+    @inlinable @inline(__always)
+    package mutating func writeInPlace(atMost limit: Int, _ write: (UnsafeMutableRawBufferPointer) -> Int) {
+        if writableBytes < limit { reserveCapacity(minimumWritableBytes: limit) }
+        let start = writerIndex
+        let count = withVeryUnsafeMutableBytes { all in
+            write(UnsafeMutableRawBufferPointer(start: all.baseAddress.map { $0 + start }, count: all.count &- start))
+        }
+        moveWriterIndex(forwardBy: count)
     }
 
     /// Appends one byte, 0 or 1.

@@ -10,10 +10,11 @@ struct FieldWriter {
     fileprivate init(_ bytes: UnsafeMutableRawBufferPointer) { self.bytes = bytes }
 
     /// Writes an integer.
+    @inline(__always)
     mutating func write<Number: FixedWidthInteger>(_ value: Number) {
-        let end = count + MemoryLayout<Number>.size
+        let end = count &+ MemoryLayout<Number>.size
         precondition(end <= bytes.count, "more fields than were announced")
-        bytes.storeBytes(of: value.littleEndian, toByteOffset: count, as: Number.self)
+        bytes.baseAddress?.storeBytes(of: value.littleEndian, toByteOffset: count, as: Number.self)
         count = end
     }
 
@@ -34,6 +35,7 @@ struct FieldWriter {
     mutating func write(_ value: Bool) { write(UInt8(value ? 1 : 0)) }
 
     /// Writes 16 bytes of an identity.
+    @inline(__always)
     mutating func write(_ identifier: some UniqueIdentifier) {
         write(identifier.high)
         write(identifier.low)
@@ -43,7 +45,7 @@ struct FieldWriter {
 extension ByteBuffer {
     /// Appends fields whose total length is at most `limit` bytes.
     mutating func writeFields(limit: Int, _ body: (inout FieldWriter) -> Void) {
-        writeWithUnsafeMutableBytes(minimumWritableBytes: limit) { bytes in
+        writeInPlace(atMost: limit) { bytes in
             var writer = FieldWriter(bytes)
             body(&writer)
             return writer.count

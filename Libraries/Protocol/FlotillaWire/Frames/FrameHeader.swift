@@ -37,7 +37,7 @@ public struct FrameHeader: Equatable, Sendable {
     /// - Parameter limit: the highest length that the length field may say.
     /// - Returns: `nil` if not all 16 bytes have arrived yet.
     /// - Throws: `WireError` for a length that no frame can have, as soon as the length field has arrived.
-    @inlinable
+    @inlinable @inline(__always)
     public static func load(from bytes: UnsafeRawBufferPointer, limit: Int) throws(WireError) -> FrameHeader? {
         guard bytes.count >= 4, let base = bytes.baseAddress else { return nil }
         let length = Int(UInt32(littleEndian: base.loadUnaligned(as: UInt32.self)))

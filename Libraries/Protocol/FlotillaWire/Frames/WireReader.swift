@@ -28,24 +28,31 @@ public struct WireReader: Sendable {
     public var remaining: Int { unread.readableBytes }
 
     /// Reads a fixed-width integer.
-    @inlinable
+    @inlinable @inline(__always)
     public mutating func integer<Number: FixedWidthInteger>(
         as type: Number.Type = Number.self
     ) throws(WireError) -> Number {
         // A single access to the bytes: `readInteger` makes several, and every field of every message is read here.
         let size = MemoryLayout<Number>.size
-        guard unread.readableBytes >= size else {
-            throw WireError(.truncated, "\(size) bytes expected, \(unread.readableBytes) left")
-        }
-        let value = unread.withUnsafeReadableBytes { $0.loadUnaligned(as: type) }
+        guard unread.readableBytes >= size else { throw Self.truncated(size, left: unread.readableBytes) }
+        let start = unread.readerIndex
+        let value = unread.withVeryUnsafeBytes { $0.loadUnaligned(fromByteOffset: start, as: type) }
         unread.moveReaderIndex(forwardBy: size)
         return Number(littleEndian: value)
     }
 
+    @usableFromInline @inline(never)
+    static func truncated(_ expected: Int, left: Int) -> WireError {
+        WireError(.truncated, "\(expected) bytes expected, \(left) left")
+    }
+
     /// Reads one byte that must be 0 or 1.
     @inlinable
-    public mutating func bool() throws(WireError) -> Bool {
-        switch try integer(as: UInt8.self) {
+    public mutating func bool() throws(WireError) -> Bool { try Self.bool(try integer()) }
+
+    @inlinable
+    static func bool(_ byte: UInt8) throws(WireError) -> Bool {
+        switch byte {
         case 0: return false
         case 1: return true
         default: throw WireError(.malformed, "a truth value is neither 0 nor 1")
@@ -101,19 +108,12 @@ public struct WireReader: Sendable {
     }
 
     /// Reads the 16 bytes of an identity.
+    @inlinable
     public mutating func identifier<Identifier: UniqueIdentifier>(
         as type: Identifier.Type = Identifier.self
     ) throws(WireError) -> Identifier {
-        guard unread.readableBytes >= 16 else {
-            throw WireError(.truncated, "16 bytes expected, \(unread.readableBytes) left")
-        }
-        let identifier = unread.withUnsafeReadableBytes { bytes in
-            Identifier(
-                high: UInt64(littleEndian: bytes.loadUnaligned(as: UInt64.self)),
-                low: UInt64(littleEndian: bytes.loadUnaligned(fromByteOffset: 8, as: UInt64.self)))
-        }
-        unread.moveReaderIndex(forwardBy: 16)
-        return identifier
+        guard unread.readableBytes >= 16 else { throw Self.truncated(16, left: unread.readableBytes) }
+        return Identifier(high: try integer(), low: try integer())
     }
 
     /// Reads an identity; sixteen zero bytes are `nil`.
@@ -153,12 +153,20 @@ public struct WireReader: Sendable {
     /// Reads a number that only ever rises; one above `Limits.position` is refused.
     ///
     /// - Parameter kind: what the number counts, for the error.
-    mutating func position(as kind: String) throws(WireError) -> UInt64 {
-        let number: UInt64 = try integer()
-        guard number <= Limits.position else {
-            throw WireError(.limit, "\(kind) \(number), the limit is \(Limits.position)")
-        }
+    @inline(__always)
+    mutating func position(as kind: StaticString) throws(WireError) -> UInt64 {
+        try Self.position(try integer(), as: kind)
+    }
+
+    @inline(__always)
+    static func position(_ number: UInt64, as kind: StaticString) throws(WireError) -> UInt64 {
+        guard number <= Limits.position else { throw Self.beyondLimit(kind, number) }
         return number
+    }
+
+    @inline(never)
+    private static func beyondLimit(_ kind: StaticString, _ number: UInt64) -> WireError {
+        WireError(.limit, "\(kind) \(number), the limit is \(Limits.position)")
     }
 
     /// Reads the name of a node and checks it against the rule for names.

@@ -49,6 +49,7 @@ extension ConsensusMessage {
     /// The highest length of a frame without entries.
     private static let frameByteCountMax = 128
 
+    @inline(__always)
     private func encode(into fields: inout FieldWriter) {
         switch self {
         case .appendEntries(let message):
@@ -101,15 +102,29 @@ extension ConsensusMessage {
         _ type: FrameType, body: ByteBuffer
     ) throws(WireError) -> (message: ConsensusMessage, address: ConsensusAddress, rest: ByteBuffer)? {
         guard type.isConsensus else { return nil }
-        var reader = WireReader(body)
-        let address = ConsensusAddress(
-            cluster: try reader.identifier(), sender: try reader.identifier(), target: try reader.identifier())
-        guard let message = try decodeBody(type, from: &reader) else { return nil }
-        return (message, address, reader.rest)
+        var rest = body
+        return try read(type, from: &rest).map { ($0.message, $0.address, rest) }
     }
 
+    /// The same in place: what is left in `body` is the rest.
+    package static func read(
+        _ type: FrameType, from body: inout ByteBuffer
+    ) throws(WireError) -> (message: ConsensusMessage, address: ConsensusAddress)? {
+        var count = 0
+        defer { body.moveReaderIndex(forwardBy: count) }
+        return try body.withUnsafeReadableBytes { (bytes) throws(WireError) in
+            var reader = FieldReader(bytes)
+            let address = ConsensusAddress(
+                cluster: try reader.identifier(), sender: try reader.identifier(), target: try reader.identifier())
+            guard let message = try decodeBody(type, from: &reader) else { return nil }
+            count = reader.count
+            return (message, address)
+        }
+    }
+
+    @inline(__always)
     private static func decodeBody(
-        _ type: FrameType, from reader: inout WireReader
+        _ type: FrameType, from reader: inout FieldReader
     ) throws(WireError) -> ConsensusMessage? {
         switch type {
         case .appendEntries: .appendEntries(try AppendEntries(from: &reader))
@@ -135,7 +150,7 @@ extension ConsensusMessage {
 }
 
 extension AppendEntries {
-    init(from reader: inout WireReader) throws(WireError) {
+    init(from reader: inout FieldReader) throws(WireError) {
         let term = try reader.term()
         let previousIndex = try reader.index()
         let previousTerm = try reader.term()
@@ -166,7 +181,7 @@ extension AppendReply {
         }
     }
 
-    init(from reader: inout WireReader) throws(WireError) {
+    init(from reader: inout FieldReader) throws(WireError) {
         let term = try reader.term()
         switch try reader.integer(as: UInt8.self) {
         case 0: self.init(term: term, outcome: .matched(try reader.index()))
@@ -182,7 +197,7 @@ extension AppendReply {
 }
 
 extension VoteRequest.Kind {
-    init(from reader: inout WireReader) throws(WireError) {
+    init(from reader: inout FieldReader) throws(WireError) {
         let number: UInt8 = try reader.integer()
         guard let kind = Self(rawValue: number) else { throw WireError(.malformed, "unknown kind of vote \(number)") }
         self = kind
@@ -190,7 +205,7 @@ extension VoteRequest.Kind {
 }
 
 extension VoteRequest {
-    init(from reader: inout WireReader) throws(WireError) {
+    init(from reader: inout FieldReader) throws(WireError) {
         let term = try reader.term()
         let kind = try Kind(from: &reader)
         self.init(kind: kind, term: term, lastIndex: try reader.index(), lastTerm: try reader.term())
@@ -198,7 +213,7 @@ extension VoteRequest {
 }
 
 extension VoteReply {
-    init(from reader: inout WireReader) throws(WireError) {
+    init(from reader: inout FieldReader) throws(WireError) {
         let term = try reader.term()
         let kind = try VoteRequest.Kind(from: &reader)
         self.init(kind: kind, term: term, granted: try reader.bool())
@@ -206,7 +221,7 @@ extension VoteReply {
 }
 
 extension ReadIndexReply {
-    init(from reader: inout WireReader) throws(WireError) {
+    init(from reader: inout FieldReader) throws(WireError) {
         let term = try reader.term()
         let id: UInt64 = try reader.integer()
         let leads = try reader.bool()
