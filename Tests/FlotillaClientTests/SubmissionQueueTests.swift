@@ -74,4 +74,27 @@ import Testing
         #expect(frames.flatMap { $0.items.map(\.correlation) } == [0, 1, 2])
         #expect(frames.allSatisfy { $0.buffer.readableBytes <= Limits.frameBytes })
     }
+
+    @Test("Each route and kind keeps its own frame and its order, also when another frame is closed")
+    func manyRoutes() {
+        for round in 0..<3 {
+            for route in 0..<50 {
+                for kind in [OperationKind.command, .lowCommand] {
+                    _ = queue.submit(
+                        route: route, kind: kind, sink: .pipeline(1), correlation: UInt64(round),
+                        deadline: .distantFuture
+                    ) { buffer in
+                        CommandItem.append(hasSession: true, into: &buffer) {
+                            $0.writeRepeatingByte(7, count: route == 3 && kind == .command ? 200_000 : 10)
+                        }
+                    }
+                }
+            }
+        }
+        let frames = queue.take().frames
+        #expect(frames.count == 102)
+        for own in Dictionary(grouping: frames, by: { [$0.route, $0.kind.rawValue] }).values {
+            #expect(own.flatMap { $0.items.map(\.correlation) } == [0, 1, 2])
+        }
+    }
 }

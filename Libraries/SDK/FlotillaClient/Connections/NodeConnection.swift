@@ -28,6 +28,9 @@ final class NodeConnection: ChannelInboundHandler {
     /// The channel in use; `nil` until one is open.
     private var context: ChannelHandlerContext?
     private var frames = FrameAccumulator(limit: Limits.frameBytesBeforeHello)
+    /// Short frames that are not written to the channel yet.
+    private var gathered = ByteBuffer()
+    private static let gatheredBytes = 32 << 10
     private var welcomeTimer: Scheduled<Void>?
     private var failure: FlotillaError?
     /// Whether one of the two sides does not allow the connection.
@@ -50,10 +53,26 @@ final class NodeConnection: ChannelInboundHandler {
     var isWritable: Bool { context?.channel.isWritable ?? false }
 
     /// Queues a frame. `flush` sends it.
-    func write(_ frame: ByteBuffer) { context?.write(wrapOutboundOut(frame), promise: nil) }
+    ///
+    /// Short frames are copied into one buffer. That costs less than a write to the channel for each.
+    func write(_ frame: ByteBuffer) {
+        let isShort = frame.readableBytes <= Self.gatheredBytes / 16
+        if !isShort || gathered.readableBytes + frame.readableBytes > Self.gatheredBytes { writeGathered() }
+        if isShort { gathered.writeRaw(frame) } else { context?.write(wrapOutboundOut(frame), promise: nil) }
+    }
+
+    private func writeGathered() {
+        guard gathered.readableBytes > 0 else { return }
+        let frames = gathered
+        gathered = ByteBufferAllocator().buffer(capacity: frames.readableBytes)
+        context?.write(wrapOutboundOut(frames), promise: nil)
+    }
 
     /// Sends the queued frames.
-    func flush() { context?.flush() }
+    func flush() {
+        writeGathered()
+        context?.flush()
+    }
 
     /// Sends a request, and remembers it until it is answered.
     func send(_ pending: PendingRequest) {

@@ -16,10 +16,11 @@ extension ClientCore {
     private func sweep(_ now: NIODeadline) {
         expireOperations(now)
         expireWaiters { $0.deadline <= now }
+        let patience = configuration.suspicionTimeout.timeAmount
         for cluster in clusters {
-            expireLeaderWaiters(cluster, now)
-            expireSessionWaiters(cluster, now)
-            suspectSilentLeader(of: cluster, now)
+            if !cluster.leaderWaiters.isEmpty { expireLeaderWaiters(cluster, now) }
+            if !cluster.sessionWaiters.isEmpty { expireSessionWaiters(cluster, now) }
+            if let since = cluster.silentSince, since + patience <= now { suspectSilentLeader(of: cluster, now) }
         }
         for link in links { expireRequests(link, now) }
         endTurn()

@@ -73,9 +73,8 @@ extension ClientCore {
         resendUncertain(stray)
     }
 
-    /// Asks the other nodes who leads, if the leader has left everything unanswered for too long.
+    /// Called when a leader has been silent for too long. Asks the other nodes who leads, if anything waits for it.
     func suspectSilentLeader(of cluster: ClusterRoute, _ now: NIODeadline) {
-        guard let since = cluster.silentSince, since + configuration.suspicionTimeout.timeAmount <= now else { return }
         let isWaiting = table.contains { $0.isSent && $0.kind.isForLeader && routes[$0.route]?.route === cluster }
         cluster.silentSince = isWaiting ? now : nil
         if isWaiting { suspectLeader(of: cluster) }

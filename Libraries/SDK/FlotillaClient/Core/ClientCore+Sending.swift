@@ -19,6 +19,8 @@ extension ClientCore {
         for connection in written { connection.flush() }
     }
 
+    private static let kinds = OperationKind.allCases
+
     private func write(_ cluster: ClusterRoute) {
         if let until = cluster.pausedUntil {
             guard until <= .now() else { return }
@@ -27,7 +29,7 @@ extension ClientCore {
         keepSessionAlive(of: cluster)
         if cluster.wantsSession { _ = ensureSession(cluster) }
         for lane in cluster.lanes.indices {
-            for kind in OperationKind.allCases where !cluster.lanes[lane][kind.rawValue].isEmpty {
+            for kind in Self.kinds where !cluster.lanes[lane][kind.rawValue].isEmpty {
                 write(cluster, lane: lane, kind: kind)
             }
         }

@@ -49,7 +49,7 @@ final class ClientCore {
     var counters = ClientCounters()
     var table = SlotTable()
     /// By the numbers that the submission queue has given them.
-    var routes: [Int: (route: ClusterRoute, lane: Int)] = [:]
+    var routes: [(route: ClusterRoute, lane: Int)?] = []
     /// The state machines for which callers encode, by the numbers of their routes.
     private(set) var expectedMachines: [Int: String] = [:]
     /// In the order of their first use.
@@ -187,6 +187,7 @@ final class ClientCore {
 
     /// The cluster and the connection lane for a route's number.
     func route(_ number: Int) -> (ClusterRoute, Int) {
+        while routes.count <= number { routes.append(nil) }
         if let known = routes[number] { return known }
         let key = submissions.key(ofRoute: number)
         let route = key.node.map { member(of: key.cluster, on: $0) } ?? cluster(key.cluster)

@@ -65,19 +65,23 @@ final class SubmissionQueue: Sendable {
         var wakePending = false
         var closed: [SubmittedFrame] = []
         var building: [SubmittedFrame] = []
+        /// By `place(route:kind:)`: the position in `building` of that frame, if it is there.
+        var positions: [Int] = []
         var waiters = Deque<Waiter>()
         var routes: [RouteKey] = []
+        var routeNumbers: [RouteKey: Int] = [:]
         /// The sizes of the latest frames, in bytes and operations. New frames get as much memory.
         var capacity = 512
         var itemCapacity = 1
         /// The memory of earlier frames, for new ones.
         var spares: [ByteBuffer] = []
+        var spareBytes = 0
         var newPipelines: [NewPipeline] = []
         var nextNumber: UInt64 = 1
     }
 
-    /// How many such buffers are kept.
-    private static let sparesMax = 4
+    /// How many bytes such buffers may have together.
+    private static let spareBytesMax = 4 * SubmittedFrame.byteTarget
 
     private let state: Mutex<State>
 
@@ -96,8 +100,10 @@ final class SubmissionQueue: Sendable {
     /// The number of a route, by which operations refer to it.
     func route(_ key: RouteKey) -> Int {
         state.withLock { state in
-            if let number = state.routes.firstIndex(of: key) { return number }
+            if let number = state.routeNumbers[key] { return number }
+            state.routeNumbers[key] = state.routes.count
             state.routes.append(key)
+
             return state.routes.count - 1
         }
     }
@@ -164,10 +170,9 @@ final class SubmissionQueue: Sendable {
     func take() -> Taken {
         state.withLock { state in
             state.wakePending = false
-            var frames = state.closed
-            state.closed = []
-            for frame in state.building where !frame.items.isEmpty { frames.append(frame) }
-            state.building = []
+            state.building.removeAll { $0.items.isEmpty }
+            let frames = state.closed.isEmpty ? state.building : state.closed + state.building
+            (state.closed, state.building) = ([], [])
             if let size = frames.lazy.map(\.buffer.writerIndex).max(), let count = frames.lazy.map(\.items.count).max()
             {
                 state.capacity = min(SubmittedFrame.byteTarget, max(512, size.nextPowerOfTwo))
@@ -208,12 +213,15 @@ final class SubmissionQueue: Sendable {
     func recycle(_ buffer: ByteBuffer) {
         guard buffer.capacity <= SubmittedFrame.byteTarget else { return }
         state.withLock { state in
-            if state.spares.count < Self.sparesMax, !state.isShutDown { state.spares.append(buffer) }
+            guard state.spareBytes + buffer.capacity <= Self.spareBytesMax, buffer.capacity > 0, !state.isShutDown
+            else { return }
+            state.spares.append(buffer)
+            state.spareBytes += buffer.capacity
         }
     }
 
     /// Frees the memory that is kept for new frames.
-    func dropSpares() { state.withLock { $0.spares = [] } }
+    func dropSpares() { state.withLock { ($0.spares, $0.spareBytes) = ([], 0) } }
 
     /// Removes the waiting operations for which a condition holds.
     func removeWaiters(where condition: (Waiter) -> Bool) -> [Waiter] {
@@ -229,7 +237,7 @@ final class SubmissionQueue: Sendable {
     func shutDown() {
         state.withLock { state in
             state.isShutDown = true
-            state.spares = []
+            (state.spares, state.spareBytes) = ([], 0)
         }
     }
 }
@@ -237,16 +245,24 @@ final class SubmissionQueue: Sendable {
 extension SubmissionQueue.State {
     /// The position of the frame that collects operations of this route and kind. Adds one if there is none.
     fileprivate mutating func buildingPosition(route: Int, kind: OperationKind) -> Int {
-        if let position = building.firstIndex(where: { $0.route == route && $0.kind == kind }) { return position }
+        while positions.count <= Self.place(route: route, kind: kind) { positions.append(0) }
+        let known = positions[Self.place(route: route, kind: kind)]
+        if known < building.count, building[known].route == route, building[known].kind == kind { return known }
+        positions[Self.place(route: route, kind: kind)] = building.count
         building.append(
             SubmittedFrame(route: route, kind: kind, memory: takeSpare(), capacity: capacity, count: itemCapacity))
         return building.count - 1
     }
 
+    private static let kindCount = OperationKind.allCases.count
+
+    private static func place(route: Int, kind: OperationKind) -> Int { route * kindCount + kind.rawValue }
+
     /// Memory for a new frame. A buffer that is much larger than the latest frames is not used, since the frame would
     /// keep it until its last operation has ended.
     private mutating func takeSpare() -> ByteBuffer {
         guard let length = spares.last?.capacity, length <= 4 * capacity else { return ByteBuffer() }
+        spareBytes -= length
         return spares.removeLast()
     }
 
@@ -255,7 +271,11 @@ extension SubmissionQueue.State {
         let last = building[position].isTooLong ? building[position].removeLast() : nil
         building[position].endRun(sink, deadline)
         guard last != nil || building[position].isFull else { return }
-        let frame = building.remove(at: position)
+        building.swapAt(position, building.count - 1)
+        let frame = building.removeLast()
+        if position < building.count {
+            positions[Self.place(route: building[position].route, kind: building[position].kind)] = position
+        }
         closed.append(frame)
         guard let last else { return }
         let next = buildingPosition(route: frame.route, kind: frame.kind)
