@@ -100,4 +100,21 @@ struct KeyTreeTests {
         }
         #expect(found == ordered)
     }
+
+    @Test(
+        "Keys that differ only in zeros at the end, or beyond their heads, are told apart", arguments: [0, 5, 16, 17])
+    func similarKeys(prefix: Int) {
+        let ends: [[UInt8]] = [
+            [], [1], [2], [1, 0], [0], [1, 2, 3, 4, 5, 6, 7, 8], [1, 2, 3, 4, 5, 6, 7, 8, 9], [1, 0, 0],
+        ]
+        let keys = ends.map { KeyValue.Key([UInt8](repeating: 9, count: prefix) + $0) }
+        var tree = KeyTree()
+        for (count, key) in keys.enumerated() {
+            key.bytes.withUnsafeBytes { tree.put(ValuePlace(index: LogIndex(UInt64(count + 1)), length: 1), for: $0) }
+            for (number, other) in keys.enumerated() {
+                #expect(tree.pair(for: other)?.place.index == (number <= count ? LogIndex(UInt64(number + 1)) : nil))
+            }
+            #expect(prefix == 0 || tree.pair(for: KeyValue.Key([8] + key.bytes.dropFirst())) == nil)
+        }
+    }
 }

@@ -31,6 +31,11 @@ struct KeptReplies: Sendable {
     /// The needed slots, in ascending order of their serials.
     var needed: ArraySlice<Slot> { slots[head...] }
 
+    /// The memory that keeping a reply needs, while few are kept.
+    var memory: [MemoryRange] {
+        [MemoryRange(of: slots), MemoryRange(ownerOf: bytes), MemoryRange(of: bytes, from: 0, bytes: 16)]
+    }
+
     /// The reply in a slot; `nil` if it is not kept.
     func reply(in slot: Slot) -> ByteBuffer? { slot.length.flatMap { bytes.getSlice(at: slot.start, length: $0) } }
 
@@ -64,7 +69,8 @@ struct KeptReplies: Sendable {
             head += 1
         }
         if head == slots.count {
-            slots.removeAll(keepingCapacity: true)
+            // For a single slot, this is several times faster than `removeAll`.
+            if head == 1 { slots.removeLast() } else { slots.removeAll(keepingCapacity: true) }
             head = 0
             // There may be many sessions, and few are busy, so a burst must not leave its memory behind.
             if bytes.capacity > Self.idleByteLimit { bytes = ByteBuffer() } else { bytes.clear() }

@@ -106,6 +106,9 @@ open class HostedMachine {
 
     /// The machine's estimate of its snapshot and of the entries that this needs, in bytes; `nil` if it has none.
     open var estimatedLiveBytes: Int? { nil }
+
+    /// The memory outside of this object that the next command probably needs.
+    package var memory: [MemoryRange] { [] }
 }
 
 /// Hosts a state machine of a known type.
@@ -245,4 +248,11 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     public override var overview: [NamedValue] { machine.overview }
 
     public override var estimatedLiveBytes: Int? { machine.estimatedLiveBytes }
+
+    package override var memory: [MemoryRange] { table.memory + ((machine as? any MachineWithHotMemory)?.memory ?? []) }
+}
+
+/// A state machine that knows which of its memory most commands need.
+package protocol MachineWithHotMemory {
+    var memory: [MemoryRange] { get }
 }

@@ -69,11 +69,11 @@ public struct Replies: Sendable {
     public mutating func removeAll() {
         areKept = true
         sum = 0
-        buffer.clear()
-        endings.removeAll(keepingCapacity: true)
-        refused.removeAll(keepingCapacity: true)
-        repeated.removeAll(keepingCapacity: true)
-        withheld.removeAll(keepingCapacity: true)
+        if buffer.writerIndex > 0 { buffer.clear() }
+        if !endings.isEmpty { endings.removeAll(keepingCapacity: true) }
+        if !refused.isEmpty { refused.removeAll(keepingCapacity: true) }
+        if !repeated.isEmpty { repeated.removeAll(keepingCapacity: true) }
+        if !withheld.isEmpty { withheld.removeAll(keepingCapacity: true) }
     }
 
     @usableFromInline
@@ -103,7 +103,7 @@ public struct Replies: Sendable {
     mutating func append(endOf other: ByteBuffer, from start: Int) {
         other.withUnsafeReadableBytes { bytes in
             let reply = UnsafeRawBufferPointer(rebasing: bytes[(start - other.readerIndex)...])
-            if areKept { buffer.writeBytes(reply) } else { sum = Checksum.crc32c(reply, continuing: sum) }
+            if areKept { buffer.writeRaw(reply) } else { sum = Checksum.crc32c(reply, continuing: sum) }
         }
         if areKept { endings.append(buffer.writerIndex) }
     }

@@ -46,6 +46,11 @@ public struct SessionTable: Sendable {
 
     /// The number of sessions.
     public var count: Int { sessions.count }
+    /// The memory that the next command needs if it belongs to the same session as the last.
+    var memory: [MemoryRange] {
+        recent < sessions.count ? [MemoryRange(of: sessions)] + sessions[recent].replies.memory : []
+    }
+
     /// The numbers of all sessions, ascending.
     public var ids: [UInt64] { sessions.map(\.id) }
 

@@ -35,8 +35,13 @@ enum ByteOrder {
         if start + 8 <= bytes.count {
             return UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: start, as: UInt64.self))
         }
+        guard start < bytes.count else { return 0 }
+        if bytes.count >= 8 {
+            let last = UInt64(bigEndian: bytes.loadUnaligned(fromByteOffset: bytes.count - 8, as: UInt64.self))
+            return last &<< (8 &* (start &+ 8 &- bytes.count))
+        }
         var head: UInt64 = 0
-        for offset in start..<(start + 8) { head = head << 8 | (offset < bytes.count ? UInt64(bytes[offset]) : 0) }
-        return head
+        for offset in start..<bytes.count { head = head &<< 8 | UInt64(bytes[offset]) }
+        return head &<< (8 &* (start &+ 8 &- bytes.count))
     }
 }

@@ -1,3 +1,5 @@
+import FlotillaWire
+
 /// The sorted keys of one tree node, laid out for searches with few cache misses.
 ///
 /// Each key has eight of its bytes beside it: those after the prefix that all keys of the row share. They decide most
@@ -12,6 +14,10 @@ struct KeyRow: Sendable {
     private var slots: [Slot] = []
     /// All keys share a prefix of at least this length.
     private var shared = 0
+    /// The first 16 bytes of that prefix, as heads.
+    private var prefix: (UInt64, UInt64) = (0, 0)
+    /// Whether `prefix` and the heads are the whole keys, so that finding a key reads no other key's memory.
+    private var areKeysShort = false
 
     /// An empty row.
     init() {}
@@ -25,6 +31,9 @@ struct KeyRow: Sendable {
     /// The number of keys.
     var count: Int { slots.count }
 
+    /// The memory that a search needs, if the row is short.
+    var memory: MemoryRange { MemoryRange(of: slots) }
+
     /// The key at a position.
     subscript(position: Int) -> KeyBytes { slots[position].key }
 
@@ -33,9 +42,30 @@ struct KeyRow: Sendable {
 
     /// The position of `key`; `nil` if the row does not have it.
     func exactPosition(of key: UnsafeRawBufferPointer) -> Int? {
+        if areKeysShort { return isShort(key) && prefix == prefix(of: key) ? position(ofHeadOf: key) : nil }
         // The shared prefix needs no check: a key without it equals none of the row's keys.
         let (position, found) = search(key)
         return found ? position : nil
+    }
+
+    private func position(ofHeadOf key: UnsafeRawBufferPointer) -> Int? {
+        let head = ByteOrder.head(of: key, from: shared)
+        var (low, high) = (0, slots.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if slots[middle].head < head { low = middle + 1 } else { high = middle }
+        }
+        return low < slots.count && slots[low].head == head ? low : nil
+    }
+
+    /// Whether a prefix of 16 bytes and a head can hold a key. A zero at its end would look like no byte at all.
+    private func isShort(_ key: UnsafeRawBufferPointer) -> Bool {
+        shared <= 16 && (key.count == shared || key.count > shared && key.count <= shared + 8 && key.last != 0)
+    }
+
+    private func prefix(of key: UnsafeRawBufferPointer) -> (UInt64, UInt64) {
+        let bytes = UnsafeRawBufferPointer(rebasing: key.prefix(shared))
+        return (ByteOrder.head(of: bytes, from: 0), ByteOrder.head(of: bytes, from: 8))
     }
 
     /// The first position whose key is not below `key`, and whether it is equal.
@@ -71,7 +101,7 @@ struct KeyRow: Sendable {
         }
         let head = key.withBytes { ByteOrder.head(of: $0, from: shared) }
         slots.insert(Slot(head: head, key: key), at: position)
-        if common != shared { readHeads() }
+        if common != shared { readHeads() } else if !key.withBytes(isShort) { areKeysShort = false }
     }
 
     /// Removes a key.
@@ -94,8 +124,11 @@ struct KeyRow: Sendable {
     private mutating func readHeads() {
         guard let first = slots.first?.key, let last = slots.last?.key else { return }
         shared = first.withBytes { first in last.withBytes { ByteOrder.commonPrefix(first, $0, limit: first.count) } }
+        prefix = first.withBytes(prefix(of:))
+        areKeysShort = true
         for position in slots.indices {
             slots[position].head = slots[position].key.withBytes { ByteOrder.head(of: $0, from: shared) }
+            if !slots[position].key.withBytes(isShort) { areKeysShort = false }
         }
     }
 }

@@ -128,7 +128,13 @@ extension KeyPair {
     fileprivate var encodedByteCount: Int { 16 + key.count }
 
     fileprivate func encode(into piece: inout ByteBuffer) {
-        piece.writeMultipleIntegers(place.index.rawValue, place.length, UInt32(key.count), endianness: .little)
-        key.withBytes { _ = piece.writeBytes($0) }
+        let count = encodedByteCount
+        piece.writeInPlace(atMost: count) { room in
+            room.storeBytes(of: place.index.rawValue.littleEndian, as: UInt64.self)
+            room.storeBytes(of: place.length.littleEndian, toByteOffset: 8, as: UInt32.self)
+            room.storeBytes(of: UInt32(count - 16).littleEndian, toByteOffset: 12, as: UInt32.self)
+            key.withBytes { UnsafeMutableRawBufferPointer(rebasing: room[16..<count]).copyMemory(from: $0) }
+            return count
+        }
     }
 }

@@ -85,3 +85,11 @@ public struct KeyValue: StateMachine {
         return .refused("the key has \(key.bytes.count) bytes, the limit is \(Limits.keyBytes)")
     }
 }
+
+extension KeyValue: MachineWithHotMemory {
+    package var memory: [MemoryRange] {
+        let root = pairs.root
+        let below = root.isLeaf ? MemoryRange(of: root.places) : MemoryRange(of: root.children)
+        return [MemoryRange(of: root, bytes: 72), root.row.memory, below]
+    }
+}
