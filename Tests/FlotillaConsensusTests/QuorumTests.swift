@@ -16,13 +16,11 @@ import Testing
             let expected = (0...9).reversed().first { index in
                 matches.filter { $0 >= LogIndex(UInt64(index)) }.count > count / 2
             }
-            var scratch = matches
-            #expect(Int(Quorum.reached(&scratch).rawValue) == expected)
+            #expect(Int(Quorum.reached(voters: count, members: count) { matches[$0] }.rawValue) == expected)
         }
     }
 
     @Test func `without voters nothing is reached`() {
-        var none: [LogIndex] = []
-        #expect(Quorum.reached(&none) == .zero)
+        #expect(Quorum.reached(voters: 0, members: 1) { _ in .zero } == .zero)
     }
 }

@@ -55,5 +55,9 @@ public struct Actions: Sendable {
     public mutating func append(_ action: Action) { list.append(action) }
 
     /// Empties the list once its actions are carried out.
-    public mutating func removeAll(keepingCapacity: Bool = false) { list.removeAll(keepingCapacity: keepingCapacity) }
+    public mutating func removeAll(keepingCapacity: Bool = false) {
+        guard keepingCapacity else { return list.removeAll() }
+        // For the one or two actions of a step, this is several times faster than `removeAll`.
+        while !list.isEmpty { list.removeLast() }
+    }
 }

@@ -6,13 +6,16 @@ struct ConfigurationHistory: Sendable {
     typealias Item = (index: LogIndex, configuration: ClusterConfiguration)
 
     /// Ascending by index, never empty.
-    private(set) var items: [Item]
+    private(set) var items: [Item] { didSet { isSingle = items.count == 1 } }
+    /// Whether there is only one item. Each commit asks that, and need not fetch the array from memory.
+    private var isSingle = false
 
     /// - Parameter commitIndex: the commit index at the start. A later configuration may be truncated. If there is no
     ///   earlier one, that leaves a configuration without members.
     init(_ items: [Item], commitIndex: LogIndex) {
         let hasBase = items.first.map { $0.index <= commitIndex } ?? false
         self.items = (hasBase ? [] : [(index: .zero, configuration: ClusterConfiguration(members: []))]) + items
+        isSingle = self.items.count == 1
     }
 
     /// The configuration in force, with the index of its entry.
@@ -45,6 +48,7 @@ struct ConfigurationHistory: Sendable {
     ///
     /// - Returns: whether there were any.
     mutating func forget(before commitIndex: LogIndex) -> Bool {
+        if isSingle { return false }
         let count = items.count
         while items.count > 1, items[1].index <= commitIndex { items.removeFirst() }
         return items.count < count

@@ -23,7 +23,9 @@ public struct LogTerms: Hashable, Sendable {
     /// The term at the base.
     public private(set) var baseTerm: Term
     /// The runs after the base, ascending in index and in term. The first one begins right after the base.
-    public private(set) var runs: [TermRun] = []
+    public private(set) var runs: [TermRun] = [] { didSet { lastRun = runs.last } }
+    /// The last of `runs`. Most questions are about it, and need not fetch the array from memory.
+    private var lastRun: TermRun?
     /// The index of the last entry, or the base if there is none.
     public private(set) var lastIndex: LogIndex
 
@@ -35,7 +37,7 @@ public struct LogTerms: Hashable, Sendable {
     }
 
     /// The term of the last entry, or of the base if there is none.
-    public var lastTerm: Term { runs.last?.term ?? baseTerm }
+    public var lastTerm: Term { lastRun?.term ?? baseTerm }
 
     /// Whether there is no entry after the base.
     public var isEmpty: Bool { runs.isEmpty }
@@ -44,6 +46,7 @@ public struct LogTerms: Hashable, Sendable {
     public func term(at index: LogIndex) -> Term? {
         guard index >= baseIndex, index <= lastIndex else { return nil }
         guard index > baseIndex else { return baseTerm }
+        if let lastRun, lastRun.first <= index { return lastRun.term }
         return runs[position(of: index)].term
     }
 
@@ -58,7 +61,7 @@ public struct LogTerms: Hashable, Sendable {
     /// Appends entries of one term, which must not be lower than the last one.
     public mutating func append(count: Int, term: Term) {
         precondition(count > 0 && term >= lastTerm, "\(count) entries of term \(term) behind \(self)")
-        if runs.last?.term != term { runs.append(TermRun(first: lastIndex.next, term: term)) }
+        if lastRun?.term != term { runs.append(TermRun(first: lastIndex.next, term: term)) }
         lastIndex = lastIndex + count
     }
 

@@ -2,11 +2,6 @@ import FlotillaWire
 
 /// What a leader knows about one follower's log, and what is in flight to it.
 struct Progress: Hashable, Sendable {
-    struct InFlight: Hashable, Sendable {
-        var through: LogIndex
-        var bytes: Int
-    }
-
     /// How the leader sends at the moment.
     private(set) var state: ReplicationState = .probe
     /// The next index to send: above `match`, and no further than the one after the end of the leader's log. While
@@ -22,22 +17,19 @@ struct Progress: Hashable, Sendable {
     private(set) var isProbing = false
     /// Whether a message must be sent even if there is nothing to append.
     private(set) var isProbeDue = true
-    /// The last index and the size of each unanswered message with entries, oldest first. All indexes are above
-    /// `match`.
-    private(set) var inFlight: [InFlight] = []
-    /// The sum of the bytes in `inFlight`.
-    private(set) var inFlightBytes = 0
+    /// The unanswered messages with entries. All their indexes are above `match`.
+    private(set) var inFlight = MessagesInFlight()
     /// When a reply was last received or first awaited; `nil` when none is awaited.
     private(set) var awaitingSince: Instant?
 
     init(next: LogIndex) { self.next = next }
 
     /// How many entries were sent and are not known to be durable on the follower.
-    var inFlightEntries: Int { inFlight.last.map { max(0, $0.through - match) } ?? 0 }
+    var inFlightEntries: Int { inFlight.isEmpty ? 0 : max(0, inFlight.last - match) }
 
     /// Whether the window allows another message. One message is always allowed.
     func hasRoom(bytes: Int, entries: Int) -> Bool {
-        inFlight.isEmpty || (inFlightBytes < bytes && inFlightEntries < entries)
+        inFlight.isEmpty || (inFlight.bytes < bytes && inFlightEntries < entries)
     }
 
     /// Whether a probe is due or has entries to carry, and none is in flight.
@@ -68,10 +60,7 @@ struct Progress: Hashable, Sendable {
     ///
     /// - Parameter through: its last index, or the one before `next` for a message without entries.
     mutating func sent(through: LogIndex, bytes: Int, commit: LogIndex, now: Instant) {
-        if through >= next {
-            inFlight.append(InFlight(through: through, bytes: bytes))
-            inFlightBytes += bytes
-        }
+        if through >= next { inFlight.append(through: through, bytes: bytes) }
         switch state {
         case .probe: isProbing = true
         case .pipeline: next = through.next
@@ -93,14 +82,14 @@ struct Progress: Hashable, Sendable {
     mutating func matched(_ index: LogIndex, now: Instant, base: LogIndex) -> Bool {
         let isProgress = index > match
         match = max(match, index)
-        dropAnswered()
+        inFlight.remove(through: match)
         if state == .snapshot {
             next = max(next, match.next)
             if next > base { becomeProbe(carriesEntries: true) }
             return isProgress
         }
         if state == .probe, isProbing, index >= next.previous {
-            next = max(inFlight.last?.through ?? index, index).next
+            next = max(inFlight.last, index).next
             state = .pipeline
             isProbing = false
         } else {
@@ -136,18 +125,8 @@ struct Progress: Hashable, Sendable {
         isProbing = false
         isProbeDue = true
         probeCarriesEntries = carriesEntries
-        inFlight.removeAll(keepingCapacity: true)
-        inFlightBytes = 0
+        inFlight = MessagesInFlight()
         awaitingSince = nil
-    }
-
-    private mutating func dropAnswered() {
-        var count = 0
-        while count < inFlight.count, inFlight[count].through <= match {
-            inFlightBytes -= inFlight[count].bytes
-            count += 1
-        }
-        if count > 0 { inFlight.removeFirst(count) }
     }
 }
 

@@ -18,10 +18,10 @@ extension RaftServer {
     /// The leader counts as one voter, with what is durable on its own disk. So an entry can be committed before it is
     /// durable here.
     mutating func countCommitted(actions: inout Actions) {
-        matches.removeAll(keepingCapacity: true)
-        if isVoter { matches.append(durableIndex) }
-        for peer in peers where peer.isVoter { matches.append(peer.progress.match) }
-        let reached = Quorum.reached(&matches)
+        let own = isVoter ? durableIndex : .zero
+        let reached = Quorum.reached(voters: voterCount, members: peers.count + 1) { [peers] member in
+            member == peers.count ? own : peers[member].isVoter ? peers[member].progress.match : .zero
+        }
         guard reached > commitIndex, logTerms.term(at: reached) == term else { return }
         advanceCommit(to: reached)
         needsFlush = true

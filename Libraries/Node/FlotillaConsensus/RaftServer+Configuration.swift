@@ -2,6 +2,7 @@ import FlotillaWire
 
 extension RaftServer {
     /// The position of another member in `peers`; `nil` when the server is no member.
+    @inline(__always)
     func position(of uid: ServerUID) -> Int? { peers.firstIndex { $0.uid == uid } }
 
     /// Switches to the latest configuration in the log. A configuration is in force as soon as it is appended (section
@@ -17,8 +18,10 @@ extension RaftServer {
             peer.isVoter = member.isVoter
             return peer
         }
+        isLeaderUpAndVoter = findsLeaderUpAndVoter
         isVoter = configuration.isVoter(uid)
         voterCount = configuration.voters.count
+        formatLevel = configuration.formatLevel
         hasPromotable = configuration.members.contains { $0.isPromotable }
         if configuration.member(uid) != nil {
             hasBeenMember = true

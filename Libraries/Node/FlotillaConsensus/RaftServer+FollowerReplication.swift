@@ -22,6 +22,7 @@ extension RaftServer {
 
     /// The consistency check of `AppendEntries`: whether the logs match through the position before the entries. They
     /// always do where this log is committed.
+    @inline(__always)
     private func isConsistent(with message: AppendEntries) -> Bool {
         message.previousIndex < logTerms.baseIndex || logTerms.term(at: message.previousIndex) == message.previousTerm
     }

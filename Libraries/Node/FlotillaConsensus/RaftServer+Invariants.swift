@@ -39,6 +39,7 @@ extension RaftServer {
             ("the end is in the log", endIndex.map { $0 <= lastIndex && $0 > logTerms.baseIndex } ?? true),
             ("the configuration is in the log", configurations.latest.index <= lastIndex),
             ("the vote is the configuration's", isVoter == configuration.isVoter(uid)),
+            ("what is noted of the leader is true", isLeaderUpAndVoter == findsLeaderUpAndVoter),
             ("voters are counted", voterCount == configuration.voters.count),
             ("who is outside is named nowhere", isInNoConfiguration == (hasBeenMember && !configurations.names(uid))),
             (
@@ -89,7 +90,7 @@ extension RaftServer {
     private func checks(of peer: Peer) -> [(String, Bool)] {
         let progress = peer.progress
         guard role == .leader else { return [("only a leader is confirmed", !peer.isHeard)] }
-        let through = progress.inFlight.map(\.through)
+        let through = progress.inFlight.all.map(\.through)
         return [
             ("only who is up is heard", peer.isUp || !peer.isHeard),
             ("what matches is in the log", progress.match <= lastIndex),
@@ -97,7 +98,7 @@ extension RaftServer {
             ("the next entry follows the log", progress.next <= lastIndex.next),
             ("messages in flight ascend", zip(through, through.dropFirst()).allSatisfy { $0 < $1 }),
             ("messages in flight are unanswered", through.allSatisfy { $0 > progress.match }),
-            ("bytes in flight add up", progress.inFlightBytes == progress.inFlight.reduce(0) { $0 + $1.bytes }),
+            ("bytes in flight add up", progress.inFlight.bytes == progress.inFlight.all.reduce(0) { $0 + $1.bytes }),
             (
                 "a pipeline goes on where it is",
                 progress.state == .probe || through.last.map { $0 == progress.next.previous } ?? true

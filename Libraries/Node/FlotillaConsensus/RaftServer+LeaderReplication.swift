@@ -51,7 +51,7 @@ extension RaftServer {
     private mutating func fillWindow(of position: Int, log: some LogExtents, now: Instant, actions: inout Actions) {
         while peers[position].progress.next <= lastIndex,
             peers[position].progress.hasRoom(
-                bytes: settings.followerWindowBytes, entries: settings.followerWindowEntries)
+                bytes: window.bytes, entries: window.entries)
         {
             guard sendEntries(to: position, log: log, now: now, actions: &actions) else { return }
         }
@@ -73,9 +73,9 @@ extension RaftServer {
             offerSnapshot(to: position, actions: &actions)
             return false
         }
-        let room = max(1, settings.followerWindowEntries - peers[position].progress.inFlightEntries)
+        let room = max(1, window.entries - peers[position].progress.inFlightEntries)
         let limit = min(lastIndex, next.previous + room)
-        guard let extent = log.extent(from: next, through: limit, bytes: settings.appendBytes) else {
+        guard let extent = log.extent(from: next, through: limit, bytes: window.appendBytes) else {
             actions.append(.fetchEntries(from: next))
             return false
         }

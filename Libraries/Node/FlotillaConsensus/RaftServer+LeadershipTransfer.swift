@@ -45,6 +45,7 @@ extension RaftServer {
     ///
     /// Without new entries, the target mostly has the whole log in a moment. If it lacks more, that may take minutes,
     /// and commands can't wait for so long. Then they are refused again once all that the target lacks is in flight.
+    @inline(__always)
     var isPausedForTransfer: Bool {
         guard let transfer else { return false }
         if transfer.phase == .asked || transfer.pauseEnd != nil { return true }

@@ -46,6 +46,7 @@ extension RaftServer {
     public var readyToServe: Bool { role == .leader && commitIndex >= noopIndex }
 
     /// The target of the leadership transfer for which this leader refuses proposals.
+    @inline(__always)
     public var transferTarget: ServerUID? { role == .leader && isPausedForTransfer ? transfer?.target : nil }
 
     /// Whether this leader appends what is proposed to it. `propose` tells why it does not.
@@ -54,13 +55,19 @@ extension RaftServer {
     /// Whether every other voter has confirmed entries of this leader in its term.
     package var hasReachedAllVoters: Bool { peers.allSatisfy { !$0.isVoter || $0.progress.match > .zero } }
 
+    /// How many of the first bytes of a server replication needs.
+    package static let replicationBytes = MemoryLayout<RaftServer>.offset(of: \.random) ?? 0
+
+    /// The memory outside of this value that replication needs.
+    package var memory: MemoryRange { role == .leader ? MemoryRange(of: peers, upTo: 1_024) : MemoryRange() }
+
     /// What this server knows about the other members. Replication state is meaningful on a leader only.
     public var peerOverview: [PeerOverview] {
         peers.map { peer in
             PeerOverview(
                 uid: peer.uid, isVoter: peer.isVoter, isUp: peer.isUp, isHeard: peer.isHeard,
                 state: peer.progress.state, match: peer.progress.match, next: peer.progress.next,
-                inFlightEntries: peer.progress.inFlightEntries, inFlightBytes: peer.progress.inFlightBytes)
+                inFlightEntries: peer.progress.inFlightEntries, inFlightBytes: peer.progress.inFlight.bytes)
         }
     }
 }
@@ -82,4 +89,17 @@ extension RaftServer: CustomStringConvertible {
 extension RaftServer {
     /// Whether the connection to another server's node is up.
     public func isUp(_ uid: ServerUID) -> Bool { upServers.contains(uid) }
+
+    // Each message or command asks the following. They change nothing, and are `mutating` only because the compiler
+    // would otherwise copy the whole server for a call from another module.
+
+    /// Whether another server is a member, and the connection to its node is up.
+    package mutating func isMemberUp(_ uid: ServerUID) -> Bool {
+        isLeaderUpAndVoter && leader == uid || position(of: uid).map { peers[$0].isUp } ?? false
+    }
+
+    /// Whether `takesProposals` holds for the usual reason: it leads with a vote, and hands nothing over.
+    package mutating func leadsUndisturbed() -> Bool {
+        role == .leader && transfer == nil && isVoter && endIndex == nil
+    }
 }

@@ -3,10 +3,14 @@ import FlotillaWire
 // Who is up, and who confirms the leader. A cluster has no heartbeats of its own: the nodes monitor each other and
 // report to their servers.
 extension RaftServer {
+    /// What `isLeaderUpAndVoter` must be.
+    var findsLeaderUpAndVoter: Bool { peers.contains { $0.uid == leader && $0.isUp && $0.isVoter } }
+
     mutating func peerUp(_ uid: ServerUID, now: Instant, actions: inout Actions) {
         if !upServers.contains(uid) { upServers.append(uid) }
         guard let position = position(of: uid) else { return }
         peers[position].isUp = true
+        isLeaderUpAndVoter = findsLeaderUpAndVoter
         if role == .leader {
             peers[position].isHeard = false
             peers[position].progress.reset()
@@ -24,6 +28,7 @@ extension RaftServer {
         if let position = position(of: uid) {
             peers[position].isUp = false
             peers[position].isHeard = false
+            isLeaderUpAndVoter = findsLeaderUpAndVoter
             if role == .leader { peers[position].progress.reset() }
         }
         if role == .follower, leader == uid { loseLeader(settings.lostLeaderDelay, now: now, actions: &actions) }

@@ -57,8 +57,11 @@ extension RaftServer {
     }
 
     /// Leader: when to repeat the round; `nil` if there is no voter to ask.
+    @inline(__always)
     var readRoundDeadline: Instant? {
-        let isOpen = reads.isOut && peers.contains { $0.isVoter && $0.isUp && !reads.answered.contains($0.uid) }
+        guard reads.isOut else { return nil }
+        let isOpen = peers.contains { [answered = reads.answered] in $0.isVoter && $0.isUp && !answered.contains($0.uid)
+        }
         return isOpen ? reads.sentAt + settings.electionTimeout : nil
     }
 

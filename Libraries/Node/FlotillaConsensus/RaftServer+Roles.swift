@@ -20,6 +20,7 @@ extension RaftServer {
         }
         guard leader != newLeader || termBefore != term else { return }
         leader = newLeader
+        isLeaderUpAndVoter = findsLeaderUpAndVoter
         if newLeader != nil {
             hasRetriedEarly = false
             campaignCount = 0

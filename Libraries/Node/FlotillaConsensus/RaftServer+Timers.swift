@@ -1,7 +1,18 @@
 import FlotillaWire
 
 extension RaftServer {
-    /// The earliest time at which a timeout ends.
+    /// Sets `deadline`, after anything that may have started or stopped a timeout.
+    @inline(__always)
+    mutating func updateDeadline() {
+        // Most steps are those of a follower, which has no other timeout.
+        if role == .follower, transfer == nil { deadline = electionDeadline } else { updateAnyDeadline() }
+    }
+
+    private mutating func updateAnyDeadline() { deadline = earliestDeadline }
+
+    /// The earliest time at which a timeout ends. Inlined, like other properties that each step reads: the compiler
+    /// would copy the whole server for a call.
+    @inline(__always)
     var earliestDeadline: Instant? {
         var earliest = Self.earlier(electionDeadline, Self.earlier(transfer?.deadline, transfer?.pauseEnd))
         if isCampaigning { earliest = Self.earlier(earliest, voteRetryDeadline) }
@@ -12,7 +23,7 @@ extension RaftServer {
         for position in peers.indices where peers[position].isUp {
             awaitingSince = Self.earlier(awaitingSince, peers[position].progress.awaitingSince)
         }
-        return Self.earlier(earliest, awaitingSince.map { $0 + settings.electionTimeout })
+        return Self.earlier(earliest, awaitingSince.map(window.deadline))
     }
 
     mutating func tick(now: Instant, actions: inout Actions) {
@@ -29,7 +40,7 @@ extension RaftServer {
             return becomeFollower(in: term, now: now, actions: &actions)
         }
         for position in peers.indices where peers[position].isUp {
-            guard let since = peers[position].progress.awaitingSince, since + settings.electionTimeout <= now else {
+            guard let since = peers[position].progress.awaitingSince, window.deadline(since: since) <= now else {
                 continue
             }
             peers[position].progress.reset()
@@ -40,8 +51,9 @@ extension RaftServer {
 
     /// Whether this server's leader has no vote in the latest configuration. Such a leader soon steps down, and this
     /// server may not hear of it: once the leader is no member, its node is no longer known here.
+    @inline(__always)
     var isLeaderLeaving: Bool {
-        guard let leader, role != .leader else { return false }
+        guard let leader, role != .leader, !isLeaderUpAndVoter else { return false }
         return !peers.contains { $0.uid == leader && $0.isVoter }
     }
 

@@ -51,8 +51,6 @@ import FlotillaWire
 public struct RaftServer: Sendable {
     /// The identity of this server and its storage.
     public let uid: ServerUID
-    /// Timeouts and size limits.
-    public let settings: RaftSettings
     /// The role in the current term.
     public internal(set) var role: Role = .follower
     /// The leader of the current term; `nil` while none is known, and after contact with it was lost.
@@ -67,22 +65,21 @@ public struct RaftServer: Sendable {
     public internal(set) var hardState: HardState
     /// The terms of all entries in the log, durable or not.
     public internal(set) var logTerms: LogTerms
-    /// Whether any configuration in this server's log has named it. `false` on a server that is still joining.
-    public internal(set) var hasBeenMember = false
     /// The index of the entry that ends (deletes) the cluster, committed or not; `nil` when the log has none.
     public internal(set) var endIndex: LogIndex?
 
     /// The latest term and vote that are known to be on disk.
     var durableHardState: HardState
     var durableLog: DurableLog
+    /// The settings that replication needs.
+    let window: Window
     var configurations: ConfigurationHistory
-    var random: SplitMix64
     /// All other members, in the order of the latest configuration.
     var peers: [Peer] = []
-    /// The servers whose connection is up. Includes servers that are no members: they may become members later.
-    var upServers: [ServerUID] = []
     var isVoter = false
     var voterCount = 0
+    /// The format level of the latest configuration.
+    package internal(set) var formatLevel = FormatLevel.original
     /// Whether the latest configuration has a learner that is to become a voter.
     var hasPromotable = false
     /// Whether this server was a member, and neither the committed configuration nor a later one names it.
@@ -90,6 +87,44 @@ public struct RaftServer: Sendable {
 
     /// When to start a campaign. `nil` on a leader, while a leader is heard, and on a server that must not campaign.
     var electionDeadline: Instant?
+    /// The committed index at which another server said that this one is no member any more.
+    var removedAt: LogIndex?
+    /// Whether the caller forbids campaigning (`Event.unfitToLead`).
+    public internal(set) var isUnfitToLead = false
+    /// Whether other members should lead if any can (`Event.reluctantToLead`).
+    public internal(set) var isReluctantToLead = false
+    /// Whether the caller wants other members to lead, although this one could.
+    package internal(set) var isLastChoice = false
+    /// Whether the caller has a say between pre-vote and vote: see `isAtGate`.
+    package var isGated = false
+
+    /// Follower: whether the leader has been heard since its connection came up.
+    var isLeaderHeard = false
+    /// Follower: whether the leader is a voter among `peers`, and up. Saves each message a look at them.
+    var isLeaderUpAndVoter = false
+    /// Follower: the log matches that of this term's leader through this index.
+    var verified: LogIndex = .zero
+    /// Follower: the highest index acknowledged to this term's leader. At most `verified`, and durable.
+    var acknowledged: LogIndex = .zero
+    /// Follower: whether the leader waits for a reply, even one that acknowledges nothing new.
+    var isReplyOwed = false
+
+    /// Leader: the index of the noop that began its term.
+    var noopIndex: LogIndex = .zero
+    /// Leader: when to step down; `nil` while a majority is heard.
+    var quorumDeadline: Instant?
+    var reads: ReadRounds
+    var transfer: Transfer?
+
+    // Replication does not need the rest. It comes last, so that the properties above share few lines of the cache.
+
+    var random: SplitMix64
+    /// Timeouts and size limits.
+    public let settings: RaftSettings
+    /// The servers whose connection is up. Includes servers that are no members: they may become members later.
+    var upServers: [ServerUID] = []
+    /// Whether any configuration in this server's log has named it. `false` on a server that is still joining.
+    public internal(set) var hasBeenMember = false
     /// While campaigning: when to send the vote requests again to voters that have not granted them. Requests and
     /// replies can get lost where one node counts the other as down, but not the reverse.
     var voteRetryDeadline: Instant?
@@ -107,37 +142,9 @@ public struct RaftServer: Sendable {
     var campaignCount = 0
     /// The kind of vote that this candidate requests.
     var campaignKind: VoteRequest.Kind = .vote
-    /// The committed index at which another server said that this one is no member any more.
-    var removedAt: LogIndex?
-    /// Whether the caller forbids campaigning (`Event.unfitToLead`).
-    public internal(set) var isUnfitToLead = false
-    /// Whether other members should lead if any can (`Event.reluctantToLead`).
-    public internal(set) var isReluctantToLead = false
-    /// Whether the caller wants other members to lead, although this one could.
-    package internal(set) var isLastChoice = false
-    /// Whether the caller has a say between pre-vote and vote: see `isAtGate`.
-    package var isGated = false
     /// A vote that was granted but is not durable yet, and the candidate that waits for it.
     var pendingVote: (reply: VoteReply, to: ServerUID)?
-
-    /// Follower: whether the leader has been heard since its connection came up.
-    var isLeaderHeard = false
-    /// Follower: the log matches that of this term's leader through this index.
-    var verified: LogIndex = .zero
-    /// Follower: the highest index acknowledged to this term's leader. At most `verified`, and durable.
-    var acknowledged: LogIndex = .zero
-    /// Follower: whether the leader waits for a reply, even one that acknowledges nothing new.
-    var isReplyOwed = false
-
-    /// Leader: the index of the noop that began its term.
-    var noopIndex: LogIndex = .zero
-    /// Leader: when to step down; `nil` while a majority is heard.
-    var quorumDeadline: Instant?
-    var reads: ReadRounds
     var forwardedReads: ForwardedReads
-    var transfer: Transfer?
-    /// Scratch memory for computing the commit index.
-    var matches: [LogIndex] = []
 
     /// Starts a server from what is on its disk.
     ///
@@ -150,6 +157,7 @@ public struct RaftServer: Sendable {
         precondition(recovered.inconsistency == nil, "can't start \(uid): \(recovered.inconsistency ?? "")")
         self.uid = uid
         self.settings = settings
+        window = Window(settings)
         hardState = recovered.hardState
         durableHardState = recovered.hardState
         logTerms = recovered.logTerms
@@ -200,9 +208,32 @@ public struct RaftServer: Sendable {
         case .unfitToLead(let isUnfit): unfitToLead(isUnfit, now: now, actions: &actions)
         case .reluctantToLead(let isReluctant): reluctantToLead(isReluctant, now: now)
         }
-        promoteCaughtUpLearner(now: now, actions: &actions)
-        checkQuorum(now: now, actions: &actions)
-        deadline = earliestDeadline
+        endStep(now: now, actions: &actions)
+    }
+
+    // The next two are what `step` does for their events. They save the most frequent steps the copies of an `Event`.
+
+    /// Like `step` with `Event.message`.
+    package mutating func step(
+        _ message: ConsensusMessage, from sender: ServerUID, now: Instant, actions: inout Actions
+    ) {
+        receive(message, from: sender, now: now, actions: &actions)
+        endStep(now: now, actions: &actions)
+    }
+
+    /// Like `step` with `Event.entriesDurable`.
+    package mutating func step(durable epoch: LogEpoch, through: LogIndex, now: Instant, actions: inout Actions) {
+        entriesDurable(epoch: epoch, through: through, actions: &actions)
+        endStep(now: now, actions: &actions)
+    }
+
+    @inline(__always)
+    private mutating func endStep(now: Instant, actions: inout Actions) {
+        if role == .leader {
+            if hasPromotable { promoteCaughtUpLearner(now: now, actions: &actions) }
+            checkQuorum(now: now, actions: &actions)
+        }
+        updateDeadline()
     }
 
     private mutating func receive(
@@ -239,7 +270,7 @@ public struct RaftServer: Sendable {
         startReadRound(now: now, actions: &actions)
         for position in peers.indices { replicate(to: position, log: log, now: now, actions: &actions) }
         retire(now: now, actions: &actions)
-        deadline = earliestDeadline
+        updateDeadline()
     }
 
     /// Whether another server can really have reached this term.

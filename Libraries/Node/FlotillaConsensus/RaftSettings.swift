@@ -50,3 +50,26 @@ public struct RaftSettings: Hashable, Sendable {
     /// The range of the random wait before the next election once the current one can't be won.
     var lostElectionDelay: ClosedRange<Duration> { electionTimeout / 8...electionTimeout / 4 }
 }
+
+extension RaftServer {
+    /// How much a leader sends to a follower, and how long it waits for the reply: a compact copy of some settings.
+    struct Window: Sendable {
+        let appendBytes: Int
+        let bytes: Int
+        let entries: Int
+        let patienceNanoseconds: UInt64
+
+        init(_ settings: RaftSettings) {
+            appendBytes = settings.appendBytes
+            bytes = settings.followerWindowBytes
+            entries = settings.followerWindowEntries
+            patienceNanoseconds = settings.electionTimeout.wholeNanoseconds
+        }
+
+        /// When a reply is overdue that is awaited since an instant.
+        func deadline(since instant: Instant) -> Instant {
+            let (sum, overflow) = instant.nanoseconds.addingReportingOverflow(patienceNanoseconds)
+            return Instant(nanoseconds: overflow ? .max : sum)
+        }
+    }
+}

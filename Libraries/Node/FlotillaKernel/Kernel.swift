@@ -25,7 +25,7 @@ import NIOCore
 ///
 /// ## One command
 ///
-/// `receiveCommands` appends a client's command to the open batch of the leader. `endTurn` puts the batch into `output`
+/// `receiveCommands` appends a client's command to the open batch. `endTurn` puts the batch into `output`
 /// and has the consensus send it to the followers. Once a majority has it on disk, `applyCommitted` applies it and
 /// writes the reply to the client's connection.
 ///
@@ -118,6 +118,8 @@ public final class Kernel {
     /// Servers that have applied more than the log of the node says. They have `isUnrecorded` set.
     var unrecordedServers: [HostedServer] = []
     var deadlines = DeadlineHeap()
+    var slowServers = SlowServers()
+    var prefetcher = Prefetcher()
     /// When periodic checks are due.
     var nextHousekeeping: Instant
     /// When those are due that run once a second only.
@@ -128,6 +130,12 @@ public final class Kernel {
     var scratch = Actions()
     /// Memory for the replies to a run of entries, used again and again. `nil` while it is lent.
     var replies: Replies? = Replies()
+    /// Memory for the terms of received entries, used again and again.
+    var receivedTerms: [TermRun] = []
+    /// The newest entries of one server.
+    var open = OpenBatch()
+    /// Memory for the small batches that go to the write-ahead log.
+    var recordBytes = SharedChunk()
 
     // MARK: Clocks
 
@@ -169,7 +177,7 @@ public final class Kernel {
 
     // MARK: Servers
 
-    var servers = ServerTable()
+    let servers = ServerTable()
     /// Servers that an operator has stopped.
     var stopped = StoppedServers()
     /// Servers whose data can't be trusted, or that their cluster has left behind. They take part in nothing.

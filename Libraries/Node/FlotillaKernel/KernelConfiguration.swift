@@ -44,7 +44,11 @@ public struct KernelConfiguration: Sendable {
     /// When a log file is full, each server with at least this many bytes of entries in memory is flushed to segments.
     public var flushBytes = 1 << 20
     /// How many full log files are kept before the servers with few bytes in the oldest must leave it too.
-    public var logFilesBehind = 4
+    public var logFilesBehind = 4 { didSet { extraLogFiles = 0 } }
+    /// Unless `logFilesBehind` is set, one more file is kept for each `serversPerExtraLogFile` that write into the log,
+    /// up to this number.
+    package var extraLogFiles = 8
+    package var serversPerExtraLogFile = 100
     /// A server with at most this many bytes of entries leaves a log file by having them written to the newest one
     /// again.
     public var carryBytes = 4 << 10

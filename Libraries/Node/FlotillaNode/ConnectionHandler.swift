@@ -68,9 +68,9 @@ final class ConnectionHandler: ChannelInboundHandler {
     private func keep(_ rest: ByteBuffer) {
         guard rest.readableBytes > 0 else { return }
         // A long frame arrives in many parts. Once it fills half of its memory, it gets room for all of it, so that it
-        // is not copied with each part.
+        // is not copied with each part. It also leaves a buffer with earlier frames, which would be copied with it.
         let expected = Kernel.expectedLength(of: rest) ?? 0
-        guard expected > rest.capacity, 2 * rest.readableBytes > rest.capacity else {
+        guard rest.readerIndex > 0 || expected > rest.capacity && 2 * rest.readableBytes > rest.capacity else {
             unfinished = rest
             return
         }

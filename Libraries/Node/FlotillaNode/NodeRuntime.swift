@@ -161,7 +161,8 @@ final class NodeRuntime {
         guard !isStopped else { return }
         let more = kernel.endTurn()
         performOutput()
-        scheduleWakeUp(at: more ? min(kernel.deadline, Self.now + Self.pauseBetweenTurns) : kernel.deadline)
+        let soonest = Self.now + Self.pauseBetweenTurns
+        scheduleWakeUp(at: more ? soonest : max(kernel.deadline, soonest))
     }
 
     /// The event loop looks at its sockets only when no task is due. Without this pause, a server that needs many turns
@@ -175,10 +176,13 @@ final class NodeRuntime {
             kernel.output.settledDeletions = []
         }
         // The log comes first, so that its thread works while this one writes to the sockets.
-        if !kernel.output.records.isEmpty { wal.submit(&kernel.output.records) }
+        let hasRecords = !kernel.output.records.isEmpty
+        if hasRecords { wal.submit(&kernel.output.records) }
         // Emptied first, because a failed write tells the kernel at once, which may add links.
-        let links = kernel.output.links
+        var links = kernel.output.links
         kernel.output.links = []
+        // Without new entries, other nodes mostly get commit notices. Nobody waits for those as clients do for replies.
+        if !hasRecords { _ = links.partition { !$0.isFromClient } }
         for link in links {
             if let connection = connections[link.id] { connection.flush(link) } else { link.drain { _ in } }
         }

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaMachine
+import FlotillaMachines
 import FlotillaWire
 import NIOCore
 import Testing
@@ -60,5 +61,43 @@ import Testing
         let server = try #require(rig.fleet.server("c", on: 1))
         #expect(server.pace.slowAverage(at: rig.fleet[1].kernel.now) == (isSlow ? nanoseconds : nil))
         #expect(server.pace.slowAverage(at: rig.fleet[1].kernel.now + .seconds(20)) == nil)
+    }
+
+    @Test func `single commands of a quick machine are seldom timed, and all once it is slow`() throws {
+        let rig = try ScriptedRig(1)
+        func timed(of count: Int, nanoseconds: UInt64) throws -> Int {
+            let steps = try slowDown(rig, nanoseconds: nanoseconds)
+            for _ in 0..<count {
+                let number = try submit(1, rig)[0]
+                #expect(rig.fleet.run { rig.client(1).results[number] != nil })
+            }
+            return steps().enumerated().count { $0.offset % 2 == 0 }
+        }
+        _ = try timed(of: 10, nanoseconds: 1_000)
+        #expect(try timed(of: 80, nanoseconds: 1_000) == 10)
+        #expect(try timed(of: 80, nanoseconds: 2_000_000) > 72)
+    }
+
+    @Test(arguments: [false, true]) func `a slow machine rests as long as it has worked, if another server is busy`(
+        isOtherBusy: Bool
+    ) throws {
+        let rig = try ScriptedRig(1)
+        try rig.fleet.start("quick", on: [1])
+        rig.fleet.run(milliseconds: 1_000)
+        let (kernel, quick) = (rig.fleet[1].kernel, try #require(rig.fleet.server("quick", on: 1)))
+        _ = try slowDown(rig, nanoseconds: 4_000_000)
+        var command = ByteBuffer()
+        Counter.Command(amount: 1).encode(into: &command)
+        if isOtherBusy { _ = rig.client(1).submit([command], to: quick.uid) }
+        rig.fleet.settle()
+        let numbers = try submit(50, rig)
+        rig.fleet.settle()
+        let next = try #require(kernel.slowServers.nextTurn)
+        #expect(isOtherBusy ? next >= kernel.now + .milliseconds(8) : next == kernel.now)
+        #expect(kernel.deadline <= next)
+        let number = rig.client(1).submit([command], to: quick.uid)[0]
+        rig.fleet.settle()
+        #expect(rig.client(1).results[number] != nil && rig.client(1).results[numbers[49]] == nil)
+        #expect(rig.fleet.run { numbers.allSatisfy { rig.client(1).results[$0] != nil } })
     }
 }

@@ -111,9 +111,9 @@ import Testing
     }
 
     @Test func `entries of the same turn count against the limit`() {
-        #expect(!fleet[full].kernel.isShortOfRoom(for: follower))
-        follower.open.bytes = ByteBuffer(repeating: 0, count: Self.limit)
-        #expect(fleet[full].kernel.isShortOfRoom(for: follower))
+        #expect(!fleet[full].kernel.isShortOfRoom)
+        fleet[full].kernel.open.bytes = ByteBuffer(repeating: 0, count: Self.limit)
+        #expect(fleet[full].kernel.isShortOfRoom)
     }
 
     /// With one command the leader is sending without waiting for replies. With more it has a probe in flight.

@@ -1,6 +1,8 @@
 import FlotillaConsensus
+import FlotillaMachines
 import FlotillaStorage
 import FlotillaWire
+import NIOCore
 import Testing
 
 @testable import FlotillaKernel
@@ -54,5 +56,49 @@ import Testing
         #expect(fleet[1].jobs.map(\.server) == [servers[2].uid])
         try flush(servers[2])
         #expect(released() == [2, 3])
+    }
+
+    /// Six servers write a command into each of 18 files. Returns after which files each was flushed.
+    private func flushes(_ change: (inout KernelConfiguration) -> Void) throws -> [[UInt64]] {
+        var configuration = KernelConfiguration()
+        (configuration.carryBytes, configuration.serversPerExtraLogFile) = (0, 3)
+        change(&configuration)
+        let fleet = try KernelFleet(1, configuration: configuration)
+        for number in 0..<6 { try fleet.start("c\(number)", on: [1]) }
+        fleet[1].jobs = []
+        let (kernel, client) = (fleet[1].kernel, fleet.client(of: fleet[1]))
+        let servers = kernel.hostedServers.sorted { $0.uid < $1.uid }
+        var command = ByteBuffer()
+        Counter.Command(amount: 1).encode(into: &command)
+        var flushes = servers.map { _ in [UInt64]() }
+        for sequence in 1...18 as ClosedRange<UInt64> {
+            for server in servers { _ = client.submit([command], to: server.uid) }
+            fleet.settle()
+            let shares = servers.map { WALFileContents.Share(server: $0.uid, last: $0.core.durableIndex, bytes: 1) }
+            kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
+            fleet.settle()
+            while let job = fleet[1].jobs.popLast() {
+                guard case .flush = job.work, let place = servers.firstIndex(where: { $0.uid == job.server }) else {
+                    continue
+                }
+                flushes[place].append(sequence)
+                let range = servers[place].storage.flushed.next...servers[place].core.durableIndex
+                let segment = Samples.segment(of: job.server, range, number: sequence)
+                kernel.jobEnded(
+                    StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
+                fleet.settle()
+            }
+            #expect(kernel.closedFiles.count <= 6)
+        }
+        return flushes
+    }
+
+    @Test func `many servers keep more files, and are flushed in turns`() throws {
+        let flushes = try flushes { _ in }
+        #expect(Set(flushes) == Set((1...6).map { [$0, $0 + 6, $0 + 12] }))
+    }
+
+    @Test func `a number of files that was set is kept to`() throws {
+        #expect(try flushes { $0.logFilesBehind = 4 }.allSatisfy { $0 == [5, 10, 15] })
     }
 }

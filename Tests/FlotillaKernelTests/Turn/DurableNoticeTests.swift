@@ -60,7 +60,9 @@ import Testing
         let index = server.core.lastIndex
         let again = AppendReply(term: server.core.term, outcome: .matched(index))
         for member in server.members {
-            leader.kernel.acknowledge(.message(.appendReply(again), from: member.uid), by: server)
+            leader.kernel.acknowledge(by: server) {
+                $0.step(.appendReply(again), from: member.uid, now: leader.kernel.now, actions: &$1)
+            }
         }
         #expect(!server.isDirty && !server.core.needsFlush)
     }

@@ -191,4 +191,23 @@ import Testing
         #expect(node.servers.first?.table.lastIndex == 9)
         #expect(try await files.list(directory.path).count == 4)
     }
+
+    @Test(arguments: [0, 4_096, 100] as [UInt64], [10, 65_536, 300_001])
+    func `writes of any offset and length to an uncached file are read back`(offset: UInt64, count: Int) async throws {
+        let directory = try Directory()
+        let path = directory.path + "/file"
+        let memory = AlignedMemory(capacity: count)
+        for place in 0..<count { memory.base.storeBytes(of: UInt8(place % 251), toByteOffset: place, as: UInt8.self) }
+        try await files.with(path, [.write, .createNew, .uncached]) { (file) async throws(FileSystemError) in
+            try await files.perform(.write(file, at: offset, count: count, from: memory))
+            try await files.perform(.writeOut(file, at: offset, count: count))
+            try await files.perform(.write(file, at: offset + UInt64(count), count: 7, from: memory))
+            try await files.perform(.syncAll(file))
+        }
+        let back = AlignedMemory(capacity: 1 << 20)
+        let got = try await files.with(path) { (file) async throws(FileSystemError) in
+            try await files.read(file, at: offset, count: 1 << 20, into: back)
+        }
+        #expect(Array(back.bytes[..<got]) == Array(memory.bytes[..<count]) + Array(memory.bytes[..<7]))
+    }
 }

@@ -160,4 +160,51 @@ import Testing
             }
         }
     }
+
+    private func table(of count: UInt64) -> MemoryTable {
+        let table = MemoryTable()
+        for index in 1...count {
+            table.append(Sample.entryBytes(index...index, term: 1), first: LogIndex(index), count: 1)
+        }
+        return table
+    }
+
+    @Test func `a slice that somebody keeps does not change, and does not make chunks large`() {
+        let table = MemoryTable()
+        let kept = (1...300 as ClosedRange<UInt64>).map { index in
+            table.append(Sample.entryBytes(index...index, term: 1), first: LogIndex(index), count: 1)
+            return table.slices(from: LogIndex(index), through: LogIndex(index))[0]
+        }
+        for (index, slice) in zip(UInt64(1)..., kept) {
+            #expect(slice == Sample.entryBytes(index...index, term: 1) && slice.storageCapacity <= 512)
+        }
+    }
+
+    @Test func `entries in a chunk are released exactly, and the last few don't keep its memory`() {
+        let table = table(of: 5_000)
+        table.release(through: 4_998)
+        #expect(
+            table.firstIndex == 4_999
+                && table.slices(from: 4_999, through: 5_000).allSatisfy { $0.storageCapacity < 512 })
+        #expect(table.byteCount == Sample.entryBytes(4_999...5_000, term: 1).readableBytes)
+    }
+
+    @Test func `reading on gives each entry once, also after a release and a truncation`() {
+        let table = table(of: 3_000)
+        var next = LogIndex(1)
+        while next <= table.lastIndex {
+            let run = table.readOn(from: next, through: min(next + 6, table.lastIndex))
+            if run.last <= 2_500 || run.first > 2_500 {
+                #expect(
+                    run.bytes
+                        == Sample.entryBytes(run.first.rawValue...run.last.rawValue, term: run.first > 2_500 ? 2 : 1))
+            }
+            next = run.last.next
+            if next.rawValue % 5 == 0 { table.release(through: LogIndex(next.rawValue - 2)) }
+            guard next > 2_000, table.lastIndex == 3_000 else { continue }
+            table.truncate(from: 2_501)
+            table.append(Sample.entryBytes(2_501...2_520, term: 2), first: 2_501, count: 20)
+        }
+        #expect(next == 2_521)
+    }
 }

@@ -90,10 +90,11 @@ extension Kernel {
         if let refusal = refusalToKeep(sessions, by: server, isConfirmed: false) {
             return respond(.error(refusal), to: link, correlation: correlation)
         }
-        // Only this kernel calls the closure, so it is alive then.
+        // Only this kernel calls the closure, so it is alive then. A weak reference to the server would make each later
+        // use of it slower.
         respondOnceConfirmed(server, to: link.id, correlation: correlation, needsMachine: true) {
-            [unowned self, weak server] _ in
-            guard let server else { return .error(FlotillaError(.unknownServer, "the server is gone")) }
+            [unowned self, uid = server.uid] _ in
+            guard let server = servers[uid] else { return .error(FlotillaError(.unknownServer, "the server is gone")) }
             return refusalToKeep(sessions, by: server, isConfirmed: true).map(ClientResponse.error) ?? .done
         }
     }

@@ -47,7 +47,7 @@ extension Kernel {
             server.logClock.advance(to: now, towards: time)
         }
         let shown = LeaderTime(nanosecondsSince1970: server.logClock.time)
-        if server.monitors.timers.isLate(at: shown, now) {
+        if !server.isPlain, server.monitors.timers.isLate(at: shown, now) {
             server.monitors.timers.move(to: shown, at: now)
             arm(server)
         }

@@ -7,16 +7,28 @@ struct ApplyPace {
     /// After this time a machine gets no more entries in a turn.
     static let turnNanoseconds: UInt64 = 1_000_000
     /// A machine is slow if it takes a tenth of such a period, and `slowEntryNanoseconds` for an entry on average.
-    private static let period = Duration.seconds(10)
+    private static let periodLength: UInt64 = 10_000_000_000
     private static let slowEntryNanoseconds: UInt64 = 100_000
 
     /// How many entries the machine gets in its next call. It begins low, and at most doubles with each call.
     private(set) var entriesPerCall = 1
+    /// How many single entries in a row were not timed.
+    private var untimed: UInt8 = 0
     private var periodStart: Instant?
     private var periodNanoseconds: UInt64 = 0
     private var periodEntries: UInt64 = 0
     /// The average time of an entry in the last period; 0 unless the machine was slow.
     private var slowAverage: UInt64 = 0
+
+    /// Whether the entries of the last calls have taken so long that few fit into a turn.
+    var isSlowNow: Bool { entriesPerCall < 32 }
+
+    /// Whether to apply a single entry without timing it. Reading the clock takes a fifth as long as a quick entry, so
+    /// a quick machine is timed for one in eight.
+    mutating func skipsTiming() -> Bool {
+        untimed = isSlowNow ? 0 : (untimed + 1) % 8
+        return untimed > 0
+    }
 
     /// Notes how long a call of the machine has taken.
     ///
@@ -35,7 +47,7 @@ struct ApplyPace {
     mutating func endPeriodIfDue(at now: Instant) -> UInt64? {
         let start = periodStart ?? now
         periodStart = start
-        guard now >= start + Self.period else { return nil }
+        guard now.nanoseconds - start.nanoseconds >= Self.periodLength else { return nil }
         let wasSlow = slowAverage(at: now) != nil
         let average = periodNanoseconds / max(periodEntries, 1)
         let isSlow = average >= Self.slowEntryNanoseconds && periodNanoseconds >= (now - start).wholeNanoseconds / 10
@@ -45,7 +57,9 @@ struct ApplyPace {
 
     /// The average time of an entry in nanoseconds; `nil` unless the machine was slow a moment ago.
     func slowAverage(at now: Instant) -> UInt64? {
-        guard slowAverage > 0, let periodStart, now < periodStart + Self.period * 2 else { return nil }
+        guard slowAverage > 0, let periodStart, now.nanoseconds < periodStart.nanoseconds + 2 * Self.periodLength else {
+            return nil
+        }
         return slowAverage
     }
 }

@@ -15,6 +15,8 @@ struct DisplacedReplies {
     /// In ascending order of their indexes.
     private var waiters: [Waiter] = []
 
+    var isEmpty: Bool { waiters.isEmpty }
+
     /// Adds clients, in ascending order of their indexes.
     mutating func add(_ displaced: [Waiter]) {
         // A log that is truncated often can displace an index twice. The later client stands behind the earlier one.

@@ -13,8 +13,8 @@ extension Kernel {
     func applyCommitted(_ server: HostedServer) -> Bool {
         guard server.failure == nil, server.hasMachine else { return false }
         let target = lastToApply(of: server)
-        guard server.applied < target else {
-            answerReads(of: server)
+        guard server.applied < target, !server.isWaitingToApply else {
+            if !server.isPlain { answerReads(of: server) }
             takeSnapshotIfDue(of: server)
             return false
         }
@@ -24,29 +24,36 @@ extension Kernel {
         var end = first <= effectsSkippedThrough ? min(target, effectsSkippedThrough) : target
         let isCompared = isCompared(server)
         if isCompared { end = min(end, endOfComparedRange(from: first, by: server)) }
-        var (slices, last) = slicesToApply(of: server, through: end)
-        guard !slices.isEmpty else {
+        guard var last = lastAtHand(of: server, through: end) else {
             readForReplay(of: server, through: end)
             return false
         }
         // What is asked of a node before its member has joined is not for that member, so the run ends there.
-        let joined = entryOfJoining(server, in: slices)
-        if let joined, joined < last { (slices, last) = slicesToApply(of: server, through: joined) }
+        let joined = server.isPlain ? nil : entryOfJoining(server, in: slices(of: server, from: first, through: last))
+        if let joined { last = min(last, joined) }
         var effects = Effects()
         let isAwaited =
             server.pending.mayWait(from: first, through: end)
-            || server.monitors.notifications.first.map { $0.index <= end } ?? false
+            || !server.isPlain && server.monitors.notifications.first.map { $0.index <= end } ?? false
         applyMark.begin(server.uid, from: first, through: last)
-        applyForOneTurn(slices, to: server) { part in
-            server.storage.bytesSinceSnapshot += part.readableBytes
+        let spent = applyForOneTurn(from: first, through: last, to: server) { part in
+            server.bytesSinceSnapshot += part.readableBytes
             appliedBytes &+= part.readableBytes
-            apply(
-                part, to: server, isAwaited: isAwaited, isCompared: isCompared,
-                skipsEffects: first <= effectsSkippedThrough, effects: &effects)
+            apply(part, to: server, isAwaited: isAwaited, isCompared: isCompared, effects: &effects)
         }
+        if !effects.skipped.isEmpty { noteSkipped(effects.skipped, by: server) }
+        if !effects.list.isEmpty { effects = due(effects, of: server, areSkipped: first <= effectsSkippedThrough) }
         applyMark.end(server.uid, through: server.applied)
         if let joined, server.applied >= joined { server.monitors.isMember = true }
         server.commitClock.applied(through: server.applied, at: now, into: &commitLatency)
+        if !server.isPlain || !effects.list.isEmpty { followUp(effects, of: server) }
+        if isCompared, server.failure == nil { compare(server) }
+        takeSnapshotIfDue(of: server)
+        return scheduleApplying(for: server, after: spent, hasMore: server.applied < target && hasMoreToApply(server))
+    }
+
+    /// Carries out the effects of applied entries, and does what has waited for these entries.
+    private func followUp(_ effects: Effects, of server: HostedServer) {
         // Before the effects: their messages go to clients that were heard before their sessions were known here.
         if !server.sessions.earlyKeepAlives.isEmpty { attachEarlyClients(of: server) }
         answerReads(of: server)
@@ -58,28 +65,34 @@ extension Kernel {
         if server.isVersionUndecided { raiseVersion(of: server) }
         notifySessionMonitors(of: server)
         releaseMemory(of: server)
-        if isCompared, server.failure == nil { compare(server) }
-        takeSnapshotIfDue(of: server)
-        return hasMoreToApply(server)
     }
 
     /// Passes entries to `apply`, a few at a time, until the machine has had its time of this turn or has halted.
-    private func applyForOneTurn(_ slices: [ByteBuffer], to server: HostedServer, _ apply: (ByteBuffer) -> Void) {
+    ///
+    /// - Returns: how many nanoseconds that has taken.
+    private func applyForOneTurn(
+        from first: LogIndex, through last: LogIndex, to server: HostedServer, _ apply: (ByteBuffer) -> Void
+    ) -> UInt64 {
+        var next = first
+        var run = readEntries(of: server, from: &next, through: last)
+        if first == last, server.pace.skipsTiming() {
+            apply(run)
+            return 0
+        }
         let began = stopwatch()
         var spent: UInt64 = 0
-        turn: for var slice in slices {
-            while slice.readableBytes > 0 {
-                guard server.failure == nil, spent < ApplyPace.turnNanoseconds else { break turn }
-                let before = server.applied
-                apply(slice.readEntries(atMost: server.pace.entriesPerCall))
-                let taken = stopwatch() - began - spent
-                server.pace.note(entries: server.applied - before, nanoseconds: taken, isProven: !server.mayTrap)
-                spent += taken
-            }
+        while next <= last || run.readableBytes > 0, server.failure == nil, spent < ApplyPace.turnNanoseconds {
+            if run.readableBytes == 0 { run = readEntries(of: server, from: &next, through: last) }
+            let before = server.applied
+            apply(run.readEntries(atMost: server.pace.entriesPerCall))
+            let taken = stopwatch() - began - spent
+            server.pace.note(entries: server.applied - before, nanoseconds: taken, isProven: !server.mayTrap)
+            spent += taken
         }
         if let average = server.pace.endPeriodIfDue(at: now) {
             output.events.append(.machineIsSlow(server.creation.id, nanoseconds: average))
         }
+        return spent
     }
 
     /// Whether there are entries to apply for which no read from segments is under way.
@@ -94,28 +107,39 @@ extension Kernel {
         return min(last, server.core.endIndex ?? last)
     }
 
-    /// The next entries, from memory or as they were read from segments, and the index of the last. None if they must
-    /// be read first.
-    private func slicesToApply(
-        of server: HostedServer, through end: LogIndex
-    ) -> (slices: [ByteBuffer], last: LogIndex) {
+    /// The last of the next entries that are in memory or were read from segments; `nil` if they must be read first.
+    private func lastAtHand(of server: HostedServer, through end: LogIndex) -> LogIndex? {
         let first = server.applied.next
         if server.table.contains(first) {
-            server.storage.replay = []
-            let through = server.table.extent(
-                from: first, through: end, bytes: configuration.applyBytesPerTurn
-            ).through
-            return (server.table.slices(from: first, through: through), through)
+            if !server.isPlain { server.storage.replay = [] }
+            return server.table.extent(from: first, through: end, bytes: configuration.applyBytesPerTurn).through
         }
         while let region = server.storage.replay.first, region.last < first { server.storage.replay.removeFirst() }
-        guard let region = server.storage.replay.first, region.first <= first else { return ([], end) }
-        let last = min(region.last, end)
-        return ([region.slice(from: first, through: last)], last)
+        guard let region = server.storage.replay.first, region.first <= first else { return nil }
+        return min(region.last, end)
+    }
+
+    /// Reads entries that are at hand, as far as they are stored back to back, and moves `next` behind them.
+    private func readEntries(of server: HostedServer, from next: inout LogIndex, through last: LogIndex) -> ByteBuffer {
+        guard server.table.contains(next) else {
+            defer { next = last.next }
+            return server.storage.replay[0].slice(from: next, through: last)
+        }
+        let run = server.table.readOn(from: next, through: last)
+        next = run.last.next
+        return run.bytes
+    }
+
+    /// All entries of a range that is at hand.
+    private func slices(of server: HostedServer, from first: LogIndex, through last: LogIndex) -> [ByteBuffer] {
+        var slices: [ByteBuffer] = []
+        var next = first
+        while next <= last { slices.append(readEntries(of: server, from: &next, through: last)) }
+        return slices
     }
 
     private func apply(
-        _ slice: ByteBuffer, to server: HostedServer, isAwaited: Bool, isCompared: Bool, skipsEffects: Bool,
-        effects: inout Effects
+        _ slice: ByteBuffer, to server: HostedServer, isAwaited: Bool, isCompared: Bool, effects: inout Effects
     ) {
         let first = server.applied.next
         var collected: Replies?
@@ -125,28 +149,31 @@ extension Kernel {
             if isCompared { server.comparison.replies.begin(at: first, server.machineVersion) }
             collected?.begin(keepsReplies: isAwaited, continuing: server.comparison.replies.checksum)
         }
-        var issued = Effects()
         do {
             (server.applied, server.appliedTerm) = try server.machine.apply(
-                slice, version: &server.machineVersion, replies: &collected, effects: &issued)
+                slice, version: &server.machineVersion, replies: &collected, effects: &effects)
         } catch {
             server.applied = max(server.applied, error.index.previous)
             halt(server, error, isLocal: error.isOfVersion)
         }
         server.counters.entriesApplied += UInt64(server.applied.next - first)
-        if !issued.skipped.isEmpty { noteSkipped(issued.skipped, by: server) }
-        let isOthers = !server.monitors.isMember
-        for effect in issued.list where !skipsEffects || effect.isRepeatable {
-            if isOthers, effect.isOfOneMember { continue }
-            effects.add(effect)
+        guard let filled = collected.take() else { return }
+        if isCompared { server.comparison.replies.add(through: server.applied, checksum: filled.checksum) }
+        if isAwaited {
+            reply(filled, from: first, for: server)
+            if !server.isPlain { notify(filled, from: first, of: server) }
         }
-        if let collected = consume collected {
-            if isCompared { server.comparison.replies.add(through: server.applied, checksum: collected.checksum) }
-            if isAwaited {
-                reply(collected, from: first, for: server)
-                notify(collected, from: first, of: server)
-            }
-            replies = collected
+        replies = consume filled
+    }
+
+    /// Those effects that this server is to carry out.
+    ///
+    /// - Parameter areSkipped: whether their entries may have been applied before a restart.
+    private func due(_ effects: Effects, of server: HostedServer, areSkipped: Bool) -> Effects {
+        var due = Effects()
+        for effect in effects.list where !areSkipped || effect.isRepeatable {
+            if server.monitors.isMember || !effect.isOfOneMember { due.add(effect) }
         }
+        return due
     }
 }

@@ -17,7 +17,7 @@ extension Kernel {
 
     func commandCheck(of server: HostedServer) -> CommandCheck {
         let version = max(server.machineVersion, server.proposedVersion)
-        let marks = server.core.configuration.formatLevel >= .checkedCommands
+        let marks = server.core.formatLevel >= .checkedCommands
         return CommandCheck(version: version, mark: marks ? EntryHeader.mark(checkedAt: version) : 0)
     }
 

@@ -8,11 +8,11 @@ import NIOCore
 extension Kernel {
     /// Why a server can't append anything for clients, whether there is room or not; `nil` if it can.
     func refusalOfEntries(by server: HostedServer) -> FlotillaError? {
-        server.core.takesProposals ? nil : reasonToRefuseEntries(by: server)
+        server.core.leadsUndisturbed() ? nil : reasonToRefuseEntries(by: server)
     }
 
-    /// Why `takesProposals` is false. Every command asks that first: with these checks in its place, the compiler would
-    /// copy the whole core for each.
+    /// Not inlined, because the compiler copies the whole core for these checks.
+    @inline(never)
     private func reasonToRefuseEntries(by server: HostedServer) -> FlotillaError? {
         guard server.core.role == .leader else { return notLeader(server) }
         if let target = server.core.transferTarget {

@@ -223,7 +223,7 @@ extension Kernel {
         var found: ItemFault?
         var last = last
         let limit = configuration.commandBytes
-        server.open.bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: room) { output in
+        open.bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: room) { output in
             guard let source = bytes.baseAddress, let target = output.baseAddress else { return 0 }
             var used = 0
             while start + taken <= last {
@@ -289,8 +289,8 @@ extension Kernel {
             }
             return used
         }
-        server.open.count += taken
-        server.open.lastTerm = term
+        open.count += taken
+        open.lastTerm = term
         index = start + taken
         position = next
         intake.fault = found

@@ -29,6 +29,8 @@ struct PendingReplies {
 
     var isEmpty: Bool { count == 0 }
 
+    var memory: MemoryRange { MemoryRange(of: slots) }
+
     private func position(_ index: LogIndex) -> Int { Int(truncatingIfNeeded: index.rawValue) & mask }
 
     /// Adds the client of an entry. Indexes must rise; those that are left out have no client.
@@ -47,7 +49,7 @@ struct PendingReplies {
     }
 
     private mutating func grow(to needed: Int) {
-        var capacity = max(slots.count, 8)
+        var capacity = max(slots.count, 2)
         while capacity < needed { capacity *= 2 }
         var grown = [Slot](repeating: Slot(), count: capacity)
         for offset in 0..<count {

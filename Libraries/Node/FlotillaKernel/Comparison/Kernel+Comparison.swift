@@ -24,7 +24,7 @@ extension Kernel {
 
     /// Whether a server is compared with others.
     func isCompared(_ server: HostedServer) -> Bool {
-        program != nil && !server.members.isEmpty && configuration.comparedEntries > 0
+        program != nil && server.hasOtherMembers && configuration.comparedEntries > 0
     }
 
     /// How many entries a range has. The bound keeps sums with it from overflowing; no log comes near it.

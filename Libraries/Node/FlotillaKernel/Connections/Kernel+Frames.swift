@@ -54,30 +54,23 @@ extension Kernel {
     ///   sent what waits on the link.
     public func receive(_ buffer: inout ByteBuffer, on id: LinkID) throws(WireError) {
         guard let link = links[id] else { return buffer.clear() }
+        expectServers(ofFrames: buffer)
         while true {
             let limit = link.isUnidentified && link.greeting == nil ? Limits.frameBytesBeforeHello : Limits.frameBytes
-            let header = try frameHeader(of: buffer, limit: limit)
+            let header = try buffer.withUnsafeReadableBytes { (bytes) throws(WireError) in
+                try FrameHeader.load(from: bytes, limit: limit)
+            }
             guard let header, buffer.readableBytes >= header.frameLength else { return }
-            guard
-                let body = buffer.getSlice(
-                    at: buffer.readerIndex + FrameHeader.byteCount, length: header.bodyLength)
+            guard let body = buffer.getSlice(at: buffer.readerIndex + FrameHeader.byteCount, length: header.bodyLength)
             else { return }
             buffer.moveReaderIndex(forwardBy: header.frameLength)
             counters.framesReceived += 1
+            prefetcher.advance()
             do { try receive(header, body, on: link) } catch {
                 counters.brokenFrames += 1
                 throw error
             }
         }
-    }
-
-    private func frameHeader(of buffer: ByteBuffer, limit: Int) throws(WireError) -> FrameHeader? {
-        let result = buffer.withUnsafeReadableBytes { bytes in
-            Result<FrameHeader?, WireError> { () throws(WireError) in
-                try FrameHeader.load(from: bytes, limit: limit)
-            }
-        }
-        return try result.get()
     }
 
     /// How many bytes to reserve for the frame at the start of `buffer`; `nil` until its length has arrived. A client
@@ -87,6 +80,7 @@ extension Kernel {
         return min(min(Int(length), Limits.frameBytes) + 4, 4 * buffer.readableBytes)
     }
 
+    @inline(__always)
     private func receive(_ header: FrameHeader, _ body: ByteBuffer, on link: Link) throws(WireError) {
         switch link.role {
         case .unidentified(let dialled): try receiveHello(header, body, on: link, dialled: dialled)

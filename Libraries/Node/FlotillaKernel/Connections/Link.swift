@@ -31,6 +31,8 @@ public final class Link {
         case limitedClient
         /// This node closes the connection, and ignores what still arrives.
         case refused
+
+        var isUnidentified: Bool { if case .unidentified = self { true } else { false } }
     }
 
     /// The hello of a node whose roster has not come yet, and what this node has sent with its own.
@@ -42,7 +44,8 @@ public final class Link {
 
     /// Identifies the connection.
     public let id: LinkID
-    var role: Role
+    var role: Role { didSet { isUnidentified = role.isUnidentified } }
+    private(set) var isUnidentified: Bool
     var greeting: Greeting?
     /// Who is at the other end, and at which address.
     let caller: Caller
@@ -55,6 +58,9 @@ public final class Link {
     private var complete: [ByteBuffer] = []
     /// The buffer that frames are written to.
     private var tail = ByteBuffer()
+    /// The `tail` that was last handed to the socket.
+    private var sent: ByteBuffer?
+    private static let keptBytesMax = 512 << 10
     /// The frame at the end of `tail` while more results may be added to it. Its header has no length yet.
     private var results: OpenResults?
     /// Whether the socket takes no more, because the other side does not read. Set by the owner.
@@ -95,6 +101,7 @@ public final class Link {
     init(id: LinkID, role: Role, caller: Caller, opened: Instant) {
         self.id = id
         self.role = role
+        isUnidentified = role.isUnidentified
         self.caller = caller
         self.opened = opened
     }
@@ -107,24 +114,23 @@ public final class Link {
         }
     }
     var speaker: Speaker { caller.speaker }
-    var isUnidentified: Bool { if case .unidentified = role { true } else { false } }
+
     var peer: Peer? { if case .peer(let peer) = role { peer } else { nil } }
 
     /// Appends frames by writing to the buffer.
+    @inline(__always)
     func write(_ body: (inout ByteBuffer) -> Void) {
-        closeResults()
+        if results != nil { closeResults() }
         body(&tail)
     }
 
     /// Appends bytes to the frame that was written last. Short slices are copied, long ones shared.
-    func append(_ slices: [ByteBuffer]) {
-        for slice in slices {
-            if slice.readableBytes <= Self.copyLimit {
-                tail.writeImmutableBuffer(slice)
-            } else {
-                sealTail()
-                complete.append(slice)
-            }
+    func append(_ slice: ByteBuffer) {
+        if slice.readableBytes <= Self.copyLimit {
+            tail.writeRaw(slice)
+        } else {
+            sealTail()
+            complete.append(slice)
         }
     }
 
@@ -195,9 +201,15 @@ public final class Link {
         complete.removeAll(keepingCapacity: true)
         if tail.readableBytes > 0 {
             send(tail)
-            // The socket holds the memory of `tail` now, so writing to it would copy everything. A new buffer of the
-            // size that this turn needed costs one allocation.
-            tail = ByteBufferAllocator().buffer(capacity: min(tail.readableBytes, 64 << 10))
+            // The socket holds the memory of `tail` now, so writing to it would copy everything. It has mostly let go of
+            // the buffer before, which is used again if it has about the right size. A node has many clients, so they
+            // keep no second buffer.
+            let length = tail.readableBytes
+            var next = sent.take() ?? ByteBuffer()
+            if peer != nil, tail.capacity <= Self.keptBytesMax { sent = tail }
+            if next.capacity > 8 * length { next = ByteBuffer() }
+            next.clear(minimumCapacity: min(length, 64 << 10))
+            tail = next
         }
         isDirty = false
     }

@@ -8,8 +8,13 @@ import NIOCore
 extension Kernel {
     /// Gives an event to a server's consensus and carries out what follows.
     func step(_ server: HostedServer, _ event: Event) {
+        step(server) { $0.step(event, now: now, actions: &$1) }
+    }
+
+    @inline(__always)
+    private func step(_ server: HostedServer, _ step: (inout RaftServer, inout Actions) -> Void) {
         var actions = takeScratch()
-        server.core.step(event, now: now, actions: &actions)
+        step(&server.core, &actions)
         perform(&actions, for: server)
         updateRemovalStatus(of: server)
         markDirty(server)
@@ -17,10 +22,11 @@ extension Kernel {
 
     /// Tells a server's consensus that entries are durable, here or on a follower. The server is marked dirty only if
     /// the end of the turn has something to do: mostly the entry is committed already, or not yet.
-    func acknowledge(_ event: Event, by server: HostedServer) {
+    @inline(__always)
+    func acknowledge(by server: HostedServer, _ step: (inout RaftServer, inout Actions) -> Void) {
         let durableIndex = server.core.durableIndex
         var actions = takeScratch()
-        server.core.step(event, now: now, actions: &actions)
+        step(&server.core, &actions)
         // Entries that were applied before they were durable here may have had to wait for that, as a snapshot does. So
         // has the end of the cluster, applied or not.
         let isAwaited =
@@ -34,19 +40,29 @@ extension Kernel {
     }
 
     /// Carries out actions in order, and gives their memory back.
-    func perform(_ actions: inout Actions, for server: HostedServer, received: ReceivedEntries? = nil) {
-        for action in actions.list { perform(action, for: server, received: received) }
+    @inline(__always)
+    func perform(_ actions: inout Actions, for server: HostedServer) {
+        if !actions.list.isEmpty { performAll(&actions, for: server) }
         returnScratch(&actions)
     }
 
-    private func perform(_ action: Action, for server: HostedServer, received: ReceivedEntries?) {
+    private func performAll(_ actions: inout Actions, for server: HostedServer) {
+        for action in actions.list { perform(action, for: server) }
+    }
+
+    @inline(__always)
+    private func perform(_ action: Action, for server: HostedServer) {
+        // Nearly all actions are messages.
+        guard case .send(let message, let uid) = action else { return performAny(action, for: server) }
+        send(message, from: server, to: uid)
+    }
+
+    private func performAny(_ action: Action, for server: HostedServer) {
         switch action {
         case .send(let message, let uid): send(message, from: server, to: uid)
         case .persistHardState(let state): output.records.append(.hardState(server.uid, state))
         case .truncate(let index, _): truncate(server, from: index)
-        case .accept(let skip):
-            guard let received else { preconditionFailure("entries are accepted that never came") }
-            accept(received, skipping: skip, for: server)
+        case .accept: preconditionFailure("entries are accepted that never came")
         case .appendNoop(let index): appendNoop(at: index, for: server)
         case .appendConfiguration(let index, let configuration):
             appendConfiguration(configuration, at: index, for: server)
@@ -70,16 +86,21 @@ extension Kernel {
     }
 
     func send(_ message: ConsensusMessage, from server: HostedServer, to uid: ServerUID) {
-        guard let peer = server.members.first(where: { $0.uid == uid })?.peer ?? server.unknownSenders[uid],
-            let link = peer.link
-        else { return }
-        let address = ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: uid)
+        guard let link = server.link(to: uid) else { return }
+        let address = ConsensusAddress(cluster: server.clusterID, sender: server.uid, target: uid)
         if case .appendEntries(let append) = message, append.count > 0 {
             server.counters.appendsSent += 1
-            let slices = LogView(server).slices(from: append.previousIndex.next, through: append.lastIndex)
-            let bytes = slices.reduce(0) { $0 + $1.readableBytes }
-            link.write { message.encodeFrame(to: address, entryBytes: bytes, into: &$0) }
-            link.append(slices)
+            let log = LogView(server)
+            var next = append.previousIndex.next
+            guard let extent = log.extent(from: next, through: append.lastIndex, bytes: .max),
+                extent.through == append.lastIndex
+            else { preconditionFailure("entries that are not at hand") }
+            link.write { message.encodeFrame(to: address, entryBytes: extent.bytes, into: &$0) }
+            while next <= append.lastIndex {
+                let run = log.run(from: next, through: append.lastIndex)
+                link.append(run.bytes)
+                next = run.last.next
+            }
         } else {
             link.write { message.encodeFrame(to: address, into: &$0) }
         }
@@ -87,9 +108,10 @@ extension Kernel {
     }
 
     /// Handles a consensus frame from another node.
-    func receiveConsensus(_ type: FrameType, body: ByteBuffer, from peer: Peer) throws(WireError) {
-        guard let (message, address, rest) = try ConsensusMessage.decode(type, body: body) else { return }
-        guard let server = servers[address.target], server.creation.clusterID == address.cluster else {
+    func receiveConsensus(_ type: FrameType, body: consuming ByteBuffer, from peer: Peer) throws(WireError) {
+        var rest = body
+        guard let (message, address) = try ConsensusMessage.read(type, from: &rest) else { return }
+        guard let server = servers[address.target], server.clusterID == address.cluster else {
             counters.unknownServerMessages += 1
             // The leader's node may not have been connected when the server was deleted.
             if wasHosted(address.target) { sendLostServer(address.target, to: peer) }
@@ -102,21 +124,26 @@ extension Kernel {
         if !leftBehindHere.isEmpty, leftBehindHere[server.uid] != nil { return }
         // A member that was left behind belongs to another history. Only its requests for votes are answered: a refused
         // vote is all that older nodes understand.
-        if !server.leftBehind.isEmpty, let record = server.leftBehind.last(where: { $0.uid == address.sender }) {
+        if !server.isPlain, let record = server.leftBehind.last(where: { $0.uid == address.sender }) {
             if !server.isShrinkPending { send(.leftBehind([record.message]), to: peer) }
             guard case .voteRequest = message else { return }
         }
-        server.noteSender(address.sender, on: peer)
-        markMemberUp(address.sender, of: server, on: peer)
+        if !server.isPlain || server.isRemovalHandled || !server.core.isMemberUp(address.sender) {
+            server.noteSender(address.sender, on: peer)
+            markMemberUp(address.sender, of: server, on: peer)
+        }
         guard case .appendEntries(let append) = message else {
             // A member helps with the first election only once it holds its cluster's name on disk.
             if case .voteRequest = message, durableStarts[server.uid] != nil { return }
-            let event = Event.message(message, from: address.sender)
-            if case .appendReply = message { acknowledge(event, by: server) } else { step(server, event) }
+            if case .appendReply = message {
+                acknowledge(by: server) { $0.step(message, from: address.sender, now: now, actions: &$1) }
+            } else {
+                step(server) { $0.step(message, from: address.sender, now: now, actions: &$1) }
+            }
             return
         }
         server.counters.appendsReceived += 1
-        guard let taken = isShortOfRoom(for: server) ? admit(append, rest, for: server) : append else {
+        guard let taken = isShortOfRoom ? admit(append, rest, for: server) : append else {
             let notice = CommitNotice(term: append.term, commitIndex: append.commitIndex)
             return step(server, .message(.commitNotice(notice), from: address.sender))
         }
@@ -127,7 +154,7 @@ extension Kernel {
     func receive(
         _ append: AppendEntries, _ entries: ByteBuffer, from sender: ServerUID, for server: HostedServer
     ) throws(WireError) {
-        let received = try ReceivedEntries(entries, following: append)
+        let received = try ReceivedEntries(entries, following: append, reusing: &receivedTerms)
         server.counters.entriesReceived += UInt64(append.count)
         var actions = takeScratch()
         server.core.step(
@@ -135,14 +162,34 @@ extension Kernel {
                 append, from: sender, terms: received.terms, configurations: received.configurations,
                 end: received.endIndex),
             now: now, actions: &actions)
-        perform(&actions, for: server, received: received)
+        var isOnlyAccepted = true
+        for action in actions.list {
+            if case .accept(let skip) = action {
+                accept(received, skipping: skip, for: server)
+            } else {
+                isOnlyAccepted = false
+                perform(action, for: server)
+            }
+        }
+        returnScratch(&actions)
         if !received.configurations.isEmpty { refreshMembers(of: server) }
         updateRemovalStatus(of: server)
-        markDirty(server)
+        // Mostly nothing is to be done until the entries are durable, or committed.
+        let isNews = !isOnlyAccepted || !server.isPlain || server.applied < server.core.commitIndex
+        if isNews { markDirty(server) } else { arm(server) }
     }
 }
 
 extension HostedServer {
+    /// The connection to the node of another server.
+    @inline(__always)
+    fileprivate func link(to uid: ServerUID) -> Link? {
+        for position in members.indices where members[position].uid == uid && members[position].peer != nil {
+            return members[position].peer?.link
+        }
+        return unknownSenders[uid]?.link
+    }
+
     /// Remembers the node of a sender that is not among the members, so that it can be answered.
     func noteSender(_ uid: ServerUID, on peer: Peer) {
         guard !members.contains(where: { $0.uid == uid }) else { return }

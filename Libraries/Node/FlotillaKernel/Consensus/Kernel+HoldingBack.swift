@@ -19,16 +19,16 @@ struct HeldBack {
 /// configurations. If it is needed for a majority, it also takes the commands before them. Those are few, since a leader
 /// refuses new ones while no majority has room.
 extension Kernel {
-    /// Whether a follower may have to hold commands back. One turn may bring many messages, which gather in its open batch.
-    func isShortOfRoom(for server: HostedServer) -> Bool {
-        isNearMemoryLimit(adding: server.open.bytes.readableBytes) || walStatus.limitReached || walStatus.diskFull
+    /// Whether followers may have to hold commands back. One turn may bring many messages, which gather in the open batch.
+    var isShortOfRoom: Bool {
+        isNearMemoryLimit(adding: open.bytes.readableBytes) || walStatus.limitReached || walStatus.diskFull
     }
 
     /// The part of a message that a follower takes; `nil` if that has nothing new.
     ///
     /// - Parameter entries: not verified yet.
     func admit(_ append: AppendEntries, _ entries: ByteBuffer, for server: HostedServer) -> AppendEntries? {
-        seal(server)
+        sealOpenBatch()
         let last = server.core.lastIndex
         // The leader must learn that it is stale, or where the logs match.
         guard append.term >= server.core.term, append.previousIndex <= last, last < append.lastIndex,
@@ -46,7 +46,7 @@ extension Kernel {
 
     /// Asks the leader for the commands that a follower has held back, if it has room by now.
     func requestHeldBackEntries(of server: HostedServer) {
-        guard server.heldBack != nil, !isShortOfRoom(for: server) else { return }
+        guard server.heldBack != nil, !isShortOfRoom else { return }
         server.heldBack = nil
         var actions = takeScratch()
         server.core.requestEntries(actions: &actions)

@@ -59,60 +59,74 @@ extension Kernel {
             time: entryTime(for: server),
             bodyChecksum: body.withUnsafeReadableBytes { Checksum.crc32c($0) })
         header.mark = mark
-        server.open.bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: EntryHeader.byteCount) { bytes in
+        open.bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: EntryHeader.byteCount) { bytes in
             guard let base = bytes.baseAddress else { return 0 }
             header.store(to: base)
             return EntryHeader.byteCount
         }
-        server.open.bytes.writeImmutableBuffer(body)
-        server.open.count += 1
-        server.open.lastTerm = server.core.term
+        open.bytes.writeImmutableBuffer(body)
+        open.count += 1
+        open.lastTerm = server.core.term
     }
 
-    /// Makes sure that there is an open batch that ends before `index` and has room.
+    /// Makes sure that the open batch belongs to a server, ends before `index` and has room.
     func openBatch(of server: HostedServer, at index: LogIndex, reserving bytes: Int) {
-        if !server.open.isEmpty, server.open.bytes.readableBytes + bytes > Limits.appendBytes { seal(server) }
-        if server.open.isEmpty {
-            server.open.first = index
-            server.open.epoch = server.core.logEpoch
-            server.open.bytes = ByteBufferAllocator().buffer(capacity: bytes)
+        if open.server !== server || open.bytes.readableBytes + bytes > Limits.appendBytes { sealOpenBatch() }
+        if open.count == 0 {
+            open.server = server
+            open.first = index
+            open.epoch = server.core.logEpoch
+            open.bytes.reserveCapacity(bytes)
         }
         precondition(
-            server.open.first + server.open.count == index,
-            "an entry for \(index) comes behind \(server.open.count) from \(server.open.first) on")
+            open.first + open.count == index, "an entry for \(index) comes behind \(open.count) from \(open.first) on")
     }
 
+    /// Makes sure that all entries of a server are in its memory table and in the write-ahead log.
+    func seal(_ server: HostedServer) { if open.server === server { sealOpenBatch() } }
+
     /// Hands the open batch to the memory table and the write-ahead log.
-    func seal(_ server: HostedServer) {
-        guard !server.open.isEmpty else { return }
-        let batch = server.open
-        server.open = OpenBatch()
-        let before = server.table.byteCount
-        server.table.append(batch.bytes, first: batch.first, count: batch.count)
-        memoryBytes += server.table.byteCount - before
+    func sealOpenBatch() {
+        guard let server = open.server.take() else { return }
+        if open.count > 0, !server.isDeleted {
+            store(open.bytes, first: open.first, count: open.count, lastTerm: open.lastTerm, open.epoch, of: server)
+        }
+        open.count = 0
+        // A large batch stays in its buffer.
+        if open.bytes.readableBytes < MemoryTable.smallBatchBytes {
+            open.bytes.clear()
+        } else {
+            open.bytes = ByteBuffer()
+        }
+    }
+
+    private func store(
+        _ bytes: ByteBuffer, first: LogIndex, count: Int, lastTerm: Term, _ epoch: LogEpoch, of server: HostedServer
+    ) {
+        server.table.append(bytes, first: first, count: count)
+        noteTail(of: server, after: bytes.readableBytes)
+        memoryBytes += bytes.readableBytes
+        let written = bytes.readableBytes < MemoryTable.smallBatchBytes ? recordBytes.copy(bytes) : bytes
         output.records.append(
             .entries(
                 EntriesRecord(
-                    uid: server.uid, epoch: batch.epoch, first: batch.first, count: batch.count,
-                    lastTerm: batch.lastTerm, bytes: batch.bytes)))
+                    uid: server.uid, epoch: epoch, first: first, count: count, lastTerm: lastTerm, bytes: written)))
     }
 
+    @inline(__always)
     func accept(_ received: ReceivedEntries, skipping skip: Int, for server: HostedServer) {
         guard skip < received.count else { return }
         let bytes = received.bytes(skipping: skip)
         let (first, count) = (received.first + skip, received.count - skip)
-        let lastTerm = received.terms.last?.term ?? server.open.lastTerm
-        if server.open.isEmpty, 2 * bytes.readableBytes >= bytes.storageCapacity {
-            // Entries that fill at least half of their buffer stay in it. Nothing can be appended to that buffer, so it
-            // is sealed.
-            server.open = OpenBatch(
-                bytes: bytes, first: first, count: count, lastTerm: lastTerm, epoch: server.core.logEpoch)
-            seal(server)
+        // Few entries are copied anyway, and many can stay in their buffer if they fill at least half of it.
+        let isSmall = bytes.readableBytes < MemoryTable.smallBatchBytes
+        if open.server !== server, isSmall || 2 * bytes.readableBytes >= bytes.storageCapacity {
+            store(bytes, first: first, count: count, lastTerm: received.lastTerm, server.core.logEpoch, of: server)
         } else {
             openBatch(of: server, at: first, reserving: bytes.readableBytes)
-            server.open.bytes.writeImmutableBuffer(bytes)
-            server.open.count += count
-            server.open.lastTerm = lastTerm
+            open.bytes.writeRaw(bytes)
+            open.count += count
+            open.lastTerm = received.lastTerm
         }
         // The log has the leader's time, whatever this node's clock shows. Truncated entries may have had a later one.
         server.logClock.follow(received.lastTime, at: now)

@@ -14,11 +14,14 @@ struct LogView: LogExtents {
         return fetched(first)?.extent(from: first, through: last, bytes: bytes)
     }
 
-    /// The encoded entries of a range that `extent` has returned.
-    func slices(from first: LogIndex, through last: LogIndex) -> [ByteBuffer] {
-        if server.table.contains(first) { return server.table.slices(from: first, through: last) }
+    /// The first entries of a range that `extent` has returned, as far as they are stored back to back.
+    func run(from first: LogIndex, through last: LogIndex) -> (last: LogIndex, bytes: ByteBuffer) {
+        if server.table.contains(first) {
+            let run = server.table.run(from: first, through: last)
+            return (run.last, run.bytes)
+        }
         guard let region = fetched(first) else { preconditionFailure("entries that are not at hand") }
-        return [region.slice(from: first, through: last)]
+        return (last, region.slice(from: first, through: last))
     }
 
     private func fetched(_ index: LogIndex) -> MemoryTable.Region? {

@@ -15,15 +15,25 @@ struct ReceivedEntries {
     /// The leader's time in the last entry, in nanoseconds since 1970.
     private(set) var lastTime: UInt64 = 0
 
+    /// The term of the last entry; zero if there is none.
+    var lastTerm: Term { terms.last?.term ?? .zero }
+
     /// Verifies the encoded entries that follow an AppendEntries message.
     ///
     /// - Throws: `WireError` that names the index and the fault. None of the entries may be used then.
     init(_ buffer: ByteBuffer, following append: AppendEntries) throws(WireError) {
+        var runs: [TermRun] = []
+        try self.init(buffer, following: append, reusing: &runs)
+    }
+
+    /// The same, with the memory of an array for the terms.
+    init(_ buffer: ByteBuffer, following append: AppendEntries, reusing runs: inout [TermRun]) throws(WireError) {
+        // For a single run, this is several times faster than `removeAll`.
+        while !runs.isEmpty { runs.removeLast() }
         first = append.previousIndex.next
         count = append.count
         var position = 0
         var configurationBodies: [(LogIndex, Range<Int>)] = []
-        var runs: [TermRun] = []
         var time: UInt64 = 0
         var end: LogIndex?
         let failure = buffer.withUnsafeReadableBytes { bytes -> WireError? in
@@ -75,6 +85,7 @@ struct ReceivedEntries {
     }
 
     /// The encoded entries after the first `skip`.
+    @inline(__always)
     func bytes(skipping skip: Int) -> ByteBuffer {
         var rest = buffer
         for _ in 0..<skip {

@@ -9,11 +9,11 @@ import NIOCore
 extension Kernel {
     /// The first of the entries to be applied next that makes a server a member; `nil` if it is one already, or none of
     /// them does.
-    func entryOfJoining(_ server: HostedServer, in slices: [ByteBuffer]) -> LogIndex? {
+    func entryOfJoining(_ server: HostedServer, in slices: @autoclosure () -> [ByteBuffer]) -> LogIndex? {
         guard !server.monitors.isMember else { return nil }
         server.monitors.isMember = isMember(server, at: server.applied)
         guard !server.monitors.isMember else { return nil }
-        return slices.lazy.compactMap { $0.firstConfiguration(naming: server.uid) }.first
+        return slices().lazy.compactMap { $0.firstConfiguration(naming: server.uid) }.first
     }
 
     /// Whether a server was a member as of an entry that it has applied. One that joined later applies the log from its
@@ -28,6 +28,7 @@ extension Kernel {
     /// Reads for the machine what only this member is to read. The entry that asks for it must be durable here, and a
     /// leader must be known that can append what the machine makes of it.
     func startMemberReadings(of server: HostedServer) {
+        guard !server.monitors.memberReadings.isEmpty else { return }
         guard server.core.role == .leader || leaderElsewhere(of: server) != nil else { return }
         while let next = server.monitors.memberReadings.first, next.index <= server.core.durableIndex {
             server.monitors.memberReadings.removeFirst()

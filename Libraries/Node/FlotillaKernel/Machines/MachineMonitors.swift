@@ -40,6 +40,12 @@ struct MachineMonitors {
     /// Whether something waits to be appended by the leader.
     var wantsLog: Bool { !unappendedEvents.isEmpty || !unappendedCommands.isEmpty }
 
+    /// Whether the kernel has anything to do for the machine besides applying commands, now or later.
+    var hasWork: Bool {
+        wantsLog || !isMember || timers.next != nil || !roles.isEmpty || !notifications.isEmpty
+            || !memberReadings.isEmpty || !sessions.isEmpty || !aux.sessions.isEmpty || !aux.undelivered.isEmpty
+    }
+
     /// Discards what only a leader has, because the server begins to lead or stops leading.
     mutating func reset(leads: Bool) {
         self.leads = leads

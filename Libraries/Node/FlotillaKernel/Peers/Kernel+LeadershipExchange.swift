@@ -85,6 +85,7 @@ extension Kernel {
     }
 
     /// A member has sent something, so it is there, whatever its node has said before: it may have been started since.
+    @inline(never)
     func markMemberUp(_ uid: ServerUID, of server: HostedServer, on peer: Peer) {
         let wasUp = server.core.isUp(uid)
         guard peer.isUp, !wasUp || server.lostMembers.contains(uid),

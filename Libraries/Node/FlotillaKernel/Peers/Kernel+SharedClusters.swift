@@ -52,8 +52,12 @@ extension Kernel {
 
     /// Refreshes the members once the server has learned that it was removed from its cluster, or that its removal was
     /// undone.
+    @inline(__always)
     func updateRemovalStatus(of server: HostedServer) {
-        guard server.core.isRemoved != server.isRemovalHandled else { return }
+        if server.core.isRemoved != server.isRemovalHandled { removalStatusChanged(of: server) }
+    }
+
+    private func removalStatusChanged(of server: HostedServer) {
         server.isRemovalHandled = server.core.isRemoved
         refreshMembers(of: server)
         // No leader tells it any more what is committed, so its clients would wait in vain.

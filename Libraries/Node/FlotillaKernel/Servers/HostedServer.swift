@@ -6,21 +6,87 @@ import FlotillaWire
 /// One server of this node: its Raft state, its log in memory, its state machine, and the requests that wait for it.
 ///
 /// It is a final class that only the kernel changes, so that a change of one part copies nothing.
+///
+/// With many servers, few are in the processor's cache. So the properties that each command needs come first, and lie
+/// side by side in memory.
 package final class HostedServer {
+    // MARK: What each step of the consensus needs
+
     /// Its position in the kernel's table of servers. After it is deleted another server may get the same one.
     let slot: Int
+    package let uid: ServerUID
+    let clusterID: ClusterID
+    /// Whether it only takes, replicates and applies commands (see `Kernel+PlainServers.swift`). Whatever may give it
+    /// other work clears this.
+    var isPlain = false
+    /// Whether it was deleted, or another object took its place. The kernel's lists may still hold it; they skip it.
+    var isDeleted = false
+    /// Whether it is in the kernel's `dirtyServers`.
+    var isDirty = false
+    /// Whether it is in the kernel's `trackedServers`.
+    var isTracked = false
+    /// Whether it is in the kernel's `unrecordedServers`.
+    var isUnrecorded = false
+    /// Whether it is in the kernel's `slowServers`, and applies nothing until its turn comes.
+    var isWaitingToApply = false
+    /// The last value of `core.isRemoved` that the kernel has acted on.
+    var isRemovalHandled = false
+    /// Whether `members` has any. Applying asks that, and need not fetch the array from memory.
+    private(set) var hasOtherMembers = false
+    package let table: MemoryTable
+    /// The other members in the order of the configuration, then the leader if it is not among them. Empty once this
+    /// server was removed from its cluster.
+    var members: [MemberLink] = [] { didSet { hasOtherMembers = !members.isEmpty } }
+    package internal(set) var applied: LogIndex = .zero
+    /// The applied index in the write-ahead log. After a restart it is ahead of `applied` until the log is replayed.
+    var recordedApplied: LogIndex
+    /// The earliest deadline of this server in the kernel's heap.
+    var armedDeadline: Instant?
+    package internal(set) var core: RaftServer
+
+    // MARK: What each command needs
+
+    var appliedTerm: Term = .zero
+    /// Whether the machine is the application's own, which may trap.
+    var mayTrap = false
+    package internal(set) var machineVersion: MachineVersion = 0
+    /// The version that this leader has last named in an entry.
+    var proposedVersion: MachineVersion = 0
+    package internal(set) var machine: HostedMachine { didSet { isPlain = false } }
+    /// How far it was when it was last started.
+    var restart: RestartPoint
+    /// The clock that gives entries their times.
+    var logClock = LogClock()
+    /// Commands whose entries are not applied yet.
+    var pending = PendingReplies()
+    /// When commands came that are not applied yet, to measure their latency.
+    var commitClock = CommitClock()
+    var pace = ApplyPace()
+    /// Why the machine has halted; it applies nothing more then.
+    package internal(set) var failure: MachineFailure? { didSet { isPlain = false } }
+    /// The bytes of the entries that were applied since the last snapshot.
+    var bytesSinceSnapshot = 0
+    /// While it is plain: the value of `bytesSinceSnapshot` at which its next snapshot is due.
+    var snapshotDistance = 0
+    /// Checksums of replies and states, of this member and of others.
+    var comparison = Comparison()
+    package var counters = ServerCounters()
+
+    // MARK: Settings and files
+
     package let creation: ServerCreation
     /// How much of its log it keeps, and how often it takes snapshots.
     let storagePolicy: StoragePolicy
-    package internal(set) var storage: ServerStorage
+    package internal(set) var storage: ServerStorage { didSet { isPlain = false } }
 
     // MARK: Life cycle
 
-    /// Whether it was deleted, or another object took its place. The kernel's lists may still hold it; they skip it.
-    var isDeleted = false
+    /// What it had applied when periodic checks last visited it.
+    var appliedAtLastVisit = LogIndex.zero
+
     /// Whether it stands in for a server that an operator has stopped. It takes part in nothing; the kernel only looks
     /// after its log and its files.
-    package internal(set) var isStopped = false
+    package internal(set) var isStopped = false { didSet { isPlain = false } }
     /// Whether another member's node has started it, and no client has asked for that yet.
     var isStartedByOthers = false
     /// Whether this node started its cluster, and the client that asked for it got a timeout instead of the leader.
@@ -32,18 +98,12 @@ package final class HostedServer {
     /// The check of its cluster's name, while its log is empty.
     @Indirect var nameCheck: NameCheck?
     /// When it next asks its leader to replace it, because it is damaged; `nil` while it is whole.
-    var nextReplacementRequest: Instant?
+    var nextReplacementRequest: Instant? { didSet { isPlain = false } }
 
     // MARK: Consensus and log
 
-    package internal(set) var core: RaftServer
-    package let table: MemoryTable
-    /// The entries of this turn, which are neither in `table` nor in the write-ahead log yet.
-    var open = OpenBatch()
-    /// The clock that gives entries their times.
-    var logClock = LogClock()
     /// The commands of its leader that it has last held back.
-    @Indirect var heldBack: HeldBack?
+    @Indirect var heldBack: HeldBack? { didSet { isPlain = false } }
     /// How it last tried to hand over its leadership because of the node's disk.
     var nodeHandover: NodeHandover?
     /// How it last tried to hand over its leadership because it can't serve itself.
@@ -51,65 +111,43 @@ package final class HostedServer {
 
     // MARK: State machine
 
-    package internal(set) var machine: HostedMachine
-    package internal(set) var applied: LogIndex = .zero
-    var appliedTerm: Term = .zero
-    var pace = ApplyPace()
-    /// The applied index in the write-ahead log. After a restart it is ahead of `applied` until the log is replayed.
-    var recordedApplied: LogIndex
-    /// How far it was when it was last started.
-    var restart: RestartPoint
-    /// Why the machine has halted; it applies nothing more then.
-    package internal(set) var failure: MachineFailure?
     /// Whether the machine has halted for a reason of this node alone, so that other members may apply the same entry.
     var isFailureLocal = false
-    package internal(set) var machineVersion: MachineVersion = 0
     /// The index of the last entry by which this leader has raised the version.
     var versionProposedAt: LogIndex = .zero
-    /// The version that this leader has last named in an entry.
-    var proposedVersion: MachineVersion = 0
     /// Whether this leader was elected before it had applied its log, and has not looked for a higher version yet.
-    var isVersionUndecided = false
-    /// Whether the machine is the application's own, which may trap.
-    var mayTrap = false
+    var isVersionUndecided = false { didSet { isPlain = false } }
     /// The kernel's `versionNews` when this leader last found no higher version that all members can run.
     var versionNewsSeen = 0
     /// The machine's timers and monitors, and what it has still to be told.
-    var monitors = MachineMonitors()
+    var monitors = MachineMonitors() { didSet { isPlain = false } }
 
     // MARK: Requests that wait
 
-    /// Commands whose entries are not applied yet.
-    var pending = PendingReplies()
     /// Commands whose entries were truncated, until something else is committed at their indexes.
-    var displaced = DisplacedReplies()
+    var displaced = DisplacedReplies() { didSet { isPlain = false } }
     /// Commands that are applied, and to which the machine replies later.
-    var lateReplies = LateReplies()
+    var lateReplies = LateReplies() { didSet { isPlain = false } }
     /// Commands of low priority that are not in the log yet.
-    var lowPriority = LowPriorityCommands()
-    /// When commands came that are not applied yet, to measure their latency.
-    var commitClock = CommitClock()
-    var reads = WaitingReads()
+    var lowPriority = LowPriorityCommands() { didSet { isPlain = false } }
+    var reads = WaitingReads() { didSet { isPlain = false } }
     /// What this server knows of the clients of its sessions.
-    var sessions = SessionClients()
+    var sessions = SessionClients() { didSet { isPlain = false } }
     /// Requests that wait until an entry is applied.
-    var applyWaiters = WaitList<AppliedEntry>()
+    var applyWaiters = WaitList<AppliedEntry>() { didSet { isPlain = false } }
     /// Requests that wait until an entry is committed, to read it.
-    var logWaiters = WaitList<LogIndex>()
+    var logWaiters = WaitList<LogIndex>() { didSet { isPlain = false } }
     /// Reads of its machine that have failed and are repeated.
     var postponedReads: [WaitingEntryRead] = []
     /// Requests that wait for a snapshot of this index or a later one.
-    var snapshotWaiters = WaitList<LogIndex>()
+    var snapshotWaiters = WaitList<LogIndex>() { didSet { isPlain = false } }
     /// Requests that wait until a leader is known.
-    var locateWaiters = WaitList<Void>()
+    var locateWaiters = WaitList<Void>() { didSet { isPlain = false } }
     /// The request that waits for a transfer of leadership to a member; there is one at a time.
-    var transferWaiters = WaitList<ServerUID>()
+    var transferWaiters = WaitList<ServerUID>() { didSet { isPlain = false } }
 
     // MARK: Members
 
-    /// The other members in the order of the configuration, then the leader if it is not among them. Empty once this
-    /// server was removed from its cluster.
-    var members: [MemberLink] = []
     /// The nodes of servers that have sent messages and are not in `members`. A leader whose configuration is not here
     /// yet is one of them. At most `Limits.members`.
     var unknownSenders: [ServerUID: Peer] = [:]
@@ -118,51 +156,36 @@ package final class HostedServer {
     /// The hash that this server adds to the `digest` of each of `sharingPeers`.
     var digestHash: UInt64 = 0
     /// Membership changes that wait until the leader may make them, in the order in which they were asked for.
-    var waitingChanges: [WaitingChange] = []
+    var waitingChanges: [WaitingChange] = [] { didSet { isPlain = false } }
     /// Requests whose membership change is in the log and not committed yet.
-    var changeWaiters = WaitList<AwaitedChange>()
+    var changeWaiters = WaitList<AwaitedChange>() { didSet { isPlain = false } }
     /// The last reason that was logged for each node that refuses to host its member.
     var loggedRefusals: [NodeName: String] = [:]
     /// Members that have lost their data, as their nodes say.
-    var lostMembers: [ServerUID] = []
+    var lostMembers: [ServerUID] = [] { didSet { isPlain = false } }
     /// Members that have asked this leader to replace them, and how long that counts.
     var damagedMembers: [(uid: ServerUID, until: Instant)] = []
     /// Whether the configuration has an open move.
-    var hasOpenMove = false
+    var hasOpenMove = false { didSet { isPlain = false } }
     /// How far that is, as this server has found out as a leader.
     @Indirect var moveProgress: MoveProgress?
     /// The records of members that were left out when this server was made the only one (`shrink`).
-    var leftBehind: [Tombstone] = []
+    var leftBehind: [Tombstone] = [] { didSet { isPlain = false } }
     /// The entry by which the other voters show that they can do without a lost one.
     var replacementProbe: ProbeEntry?
     /// Whether the configuration without `leftBehind` is not known to be committed yet. They are told once it is.
-    var isShrinkPending = false
+    var isShrinkPending = false { didSet { isPlain = false } }
     /// Whether it was told of an end of its cluster that it can't accept. That is logged once.
     var hasRefusedEnd = false
-    /// The last value of `core.isRemoved` that the kernel has acted on.
-    var isRemovalHandled = false
 
     // MARK: Comparison with other members
 
-    /// Checksums of replies and states, of this member and of others.
-    var comparison = Comparison()
     /// The last difference that was found.
     @Indirect var difference: FoundDifference?
     /// Set once this member differs from a majority and has to halt.
-    @Indirect var divergence: Divergence?
+    @Indirect var divergence: Divergence? { didSet { isPlain = false } }
 
     // MARK: The kernel's lists
-
-    /// The earliest deadline of this server in the kernel's heap.
-    var armedDeadline: Instant?
-    /// Whether it is in the kernel's `dirtyServers`.
-    var isDirty = false
-    /// Whether it is in the kernel's `trackedServers`.
-    var isTracked = false
-    /// Whether it is in the kernel's `unrecordedServers`.
-    var isUnrecorded = false
-
-    package var counters = ServerCounters()
 
     init(
         slot: Int, creation: ServerCreation, core: RaftServer, table: MemoryTable, machine: HostedMachine,
@@ -171,6 +194,8 @@ package final class HostedServer {
         self.storagePolicy = storagePolicy
         self.slot = slot
         self.creation = creation
+        uid = creation.uid
+        clusterID = creation.clusterID
         self.core = core
         self.table = table
         self.machine = machine
@@ -179,13 +204,12 @@ package final class HostedServer {
         recordedApplied = restart.applied
     }
 
-    package var uid: ServerUID { creation.uid }
-
     /// Whether its machine exists. It does not while it is restored from a snapshot, or while that can't be read.
-    package var hasMachine: Bool { !storage.isRestoring && !storage.isMachineMissing }
+    package var hasMachine: Bool { isPlain || !storage.isRestoring && !storage.isMachineMissing }
 
     /// When its consensus or its machine next needs to be told the time.
     var deadline: Instant? {
+        if isPlain { return core.deadline }
         if isStopped { return nil }
         guard let timer = monitors.timers.next else { return core.deadline }
         return core.deadline.map { min($0, timer) } ?? timer
@@ -207,6 +231,19 @@ package final class HostedServer {
 
     /// Whether another member should lead in its place, since it can't apply what is committed.
     var cannotServe: Bool { failure != nil || !hasMachine || storage.readRetryAt != nil }
+
+    /// The memory of the properties that each step of the consensus needs.
+    var memoryOfSteps: MemoryRange {
+        let start = UnsafeRawPointer(Unmanaged.passUnretained(self).toOpaque())
+        let core = withUnsafePointer(to: &core) { UnsafeRawPointer($0) }
+        return MemoryRange(start, bytes: core + RaftServer.replicationBytes - start)
+    }
+
+    /// The memory of those that each command needs besides. They end with the first six counters.
+    var memoryOfCommands: MemoryRange {
+        let start = withUnsafePointer(to: &appliedTerm) { UnsafeRawPointer($0) }
+        return withUnsafePointer(to: &counters) { MemoryRange(start, bytes: UnsafeRawPointer($0) + 48 - start) }
+    }
 
     /// Releases memory that only a busy server needs. A node has many servers, and few of them are busy.
     func releaseSpareMemory() {

@@ -2,17 +2,19 @@ import FlotillaWire
 
 /// Counters of one server since its node was started. The overview shows them under the names in `values`.
 package struct ServerCounters {
+    // These change with each command.
     package var commands: UInt64 = 0
     var commandBytes: UInt64 = 0
+    var appendsSent: UInt64 = 0
+    var appendsReceived: UInt64 = 0
+    var entriesReceived: UInt64 = 0
+    package var entriesApplied: UInt64 = 0
+
     var rejectedCommands: UInt64 = 0
     var busyRejections: UInt64 = 0
     package var skippedCommands: UInt64 = 0
     var queries: UInt64 = 0
     package var consistentQueries: UInt64 = 0
-    var appendsSent: UInt64 = 0
-    var appendsReceived: UInt64 = 0
-    var entriesReceived: UInt64 = 0
-    package var entriesApplied: UInt64 = 0
     package var elections: UInt64 = 0
     package var preVotes: UInt64 = 0
     package var leaderChanges: UInt64 = 0

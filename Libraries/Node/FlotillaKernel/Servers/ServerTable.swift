@@ -3,10 +3,14 @@ import FlotillaWire
 
 /// The servers of a node. Each has a slot; a sequence of them has the running and the stopped ones in that order.
 /// Identities and names find only running servers.
-struct ServerTable: Sequence {
+///
+/// A class, because the compiler would copy a struct for each look-up.
+final class ServerTable: Sequence {
     private var slots: [HostedServer?] = []
     private var freeSlots: [Int] = []
     private var byUID: [ServerUID: HostedServer] = [:]
+    /// Saves most look-ups in `byUID`, whose hash is slow and whose memory is seldom in the cache.
+    private(set) var guesses = SlotGuesses()
     private var byCluster: [ClusterID: HostedServer] = [:]
     private var byName: [ClusterName: HostedServer] = [:]
 
@@ -18,13 +22,25 @@ struct ServerTable: Sequence {
     var runningNames: [ClusterName] { byName.keys.sorted() }
 
     subscript(slot slot: Int) -> HostedServer? { slots[slot] }
-    subscript(uid: ServerUID) -> HostedServer? { byUID[uid] }
+    subscript(uid: ServerUID) -> HostedServer? {
+        let guess = guesses[uid]
+        // A plain server is not stopped.
+        if guess < slots.count, let server = slots[guess], server.uid == uid, server.isPlain { return server }
+        guard let server = byUID[uid] else { return nil }
+        guesses.note(uid, slot: server.slot, of: slots.count)
+        return server
+    }
     subscript(cluster: ClusterID) -> HostedServer? { byCluster[cluster] }
     subscript(name: ClusterName) -> HostedServer? { byName[name] }
 
+    /// The memory of a slot.
+    func memory(ofSlot slot: Int) -> MemoryRange {
+        slots.withUnsafeBufferPointer { MemoryRange($0.baseAddress.map { $0 + slot }, bytes: 1) }
+    }
+
     func makeIterator() -> some IteratorProtocol<HostedServer> { slots.lazy.compactMap { $0 }.makeIterator() }
 
-    mutating func insert(_ server: HostedServer) {
+    func insert(_ server: HostedServer) {
         precondition(server.slot == nextSlot, "slot \(server.slot) is not the next")
         if freeSlots.popLast() == nil { slots.append(nil) }
         slots[server.slot] = server
@@ -34,7 +50,7 @@ struct ServerTable: Sequence {
     }
 
     /// Takes a server out of its slot. If nothing stands in for it, the slot is free.
-    mutating func replace(_ server: HostedServer, with standIn: HostedServer?) {
+    func replace(_ server: HostedServer, with standIn: HostedServer?) {
         slots[server.slot] = standIn
         if standIn == nil { freeSlots.append(server.slot) }
         byUID[server.uid] = nil

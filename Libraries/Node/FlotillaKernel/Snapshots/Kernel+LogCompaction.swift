@@ -37,6 +37,7 @@ extension Kernel {
             trackHold(of: server)
         }
         guard end > server.core.logTerms.baseIndex else { return }
+        server.isPlain = false
         step(server, .compacted(through: end))
     }
 

@@ -14,6 +14,7 @@ extension Kernel {
     /// Takes a snapshot if one is due: enough bytes were applied since the last, the machine has released enough of the
     /// log, or a client waits for one.
     func takeSnapshotIfDue(of server: HostedServer) {
+        if server.isPlain, server.bytesSinceSnapshot < server.snapshotDistance { return }
         guard !server.storage.isWritingSnapshot, server.hasMachine, server.storage.canSnapshot,
             server.failure == nil, !server.storage.waitsForDiskSpace, server.ending == nil,
             server.applied != server.core.endIndex
@@ -32,26 +33,32 @@ extension Kernel {
         }
     }
 
+    /// Whether a snapshot or a checkpoint may become due for another reason than the bytes that are applied.
+    func isSnapshotWanted(of server: HostedServer) -> Bool {
+        server.storage.isSnapshotDamaged || isCursorFarEnough(server) || !server.snapshotWaiters.isEmpty
+            || server.storage.wantsCheckpoint
+    }
+
     /// How many more bytes a server applies until its next snapshot.
     func bytesToSnapshot(of server: HostedServer) -> Int {
-        snapshotDistance(of: server) - server.storage.bytesSinceSnapshot
+        snapshotDistance(of: server) - server.bytesSinceSnapshot
     }
 
     /// The bytes from one snapshot to the next: at least as many as the last snapshot has, so that snapshots never cost
     /// more than the log.
-    private func snapshotDistance(of server: HostedServer) -> Int {
+    func snapshotDistance(of server: HostedServer) -> Int {
         max(server.storagePolicy.snapshotBytes, Int(clamping: server.storage.snapshots.newestBytes))
     }
 
     /// Counts the bytes until the next snapshot, from a random value on, so that members don't take theirs at the same
     /// time.
     func startCountingBytes(of server: HostedServer) {
-        server.storage.bytesSinceSnapshot = Int(random.next() % UInt64(max(1, snapshotDistance(of: server) / 4)))
+        server.bytesSinceSnapshot = Int(random.next() % UInt64(max(1, snapshotDistance(of: server) / 4)))
     }
 
     /// Makes a snapshot due, however few bytes were applied since the last.
     func takeSnapshotSoon(of server: HostedServer) {
-        server.storage.bytesSinceSnapshot += max(0, bytesToSnapshot(of: server))
+        server.bytesSinceSnapshot += max(0, bytesToSnapshot(of: server))
         markDirty(server)
     }
 

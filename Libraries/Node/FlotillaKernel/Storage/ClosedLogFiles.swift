@@ -12,6 +12,9 @@ struct ClosedLogFiles {
     /// The flushes of held servers that have found no room on the disk.
     private var failedFlushes: [(server: ServerUID, order: FlushOrder)] = []
 
+    /// How many servers have written into the last file that was closed.
+    private(set) var writers = 0
+
     var count: Int { files.count }
     /// Whether all servers were told to leave the oldest file.
     var isEmptyingOldest: Bool { files.first?.sequence == fileToEmpty }
@@ -21,7 +24,10 @@ struct ClosedLogFiles {
         files.compactMap { file in file.share(of: server).map { ($0, file.sequence) } }
     }
 
-    mutating func append(_ file: WALFileContents) { files.append(file) }
+    mutating func append(_ file: WALFileContents) {
+        files.append(file)
+        writers = file.shares.count
+    }
 
     mutating func beginEmptyingOldest() { fileToEmpty = files.first?.sequence }
 

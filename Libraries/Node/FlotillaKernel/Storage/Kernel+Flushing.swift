@@ -2,6 +2,7 @@ import DequeModule
 import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
+import NIOCore
 
 /// Flushes servers: writes their entries from memory into segments.
 ///
@@ -40,7 +41,7 @@ extension Kernel {
     /// Whether a server takes its next snapshot before too many log files wait.
     ///
     /// - Parameter bytes: what it is expected to write into each log file.
-    private func isSnapshotNear(_ server: HostedServer, writing bytes: Int) -> Bool {
+    func isSnapshotNear(_ server: HostedServer, writing bytes: Int) -> Bool {
         let storage = server.storage
         guard server.hasMachine, storage.canSnapshot, !storage.waitsForDiskSpace, server.failure == nil,
             server.ending == nil, !walStatus.limitReached
@@ -121,7 +122,15 @@ extension Kernel {
             }
         }
         if next <= last { order.regions = server.table.regions(from: next, through: last) }
+        order.isSeldomRead = isSeldomRead(order.regions, of: server)
         start(.flush(order), of: server.uid, .flush(order, through: last))
+    }
+
+    /// Whether entries are not worth the time that the page cache costs: the machine needs few of them, or they are so
+    /// long that a read from the disk costs little more.
+    private func isSeldomRead(_ regions: [MemoryTable.Region], of server: HostedServer) -> Bool {
+        let (count, bytes) = regions.reduce((0, 0)) { ($0.0 + $1.count, $0.1 + $1.bytes.readableBytes) }
+        return server.liveBytes < bytes / 8 || bytes / max(count, 1) >= 256 << 10
     }
 
     /// The snapshot that decides which of the compacted entries are needed. `nil` if more of them may be needed,
@@ -195,11 +204,19 @@ extension Kernel {
     /// Releases the entries in memory that are applied and in segments, or that nothing needs.
     func releaseMemory(of server: HostedServer) {
         let settled = min(server.storage.flushed, server.releasableIndex)
-        let unneeded =
-            server.storage.floor?.liveCount == 0 && !server.storage.hasUnwrittenTruncation
-            ? server.core.logTerms.baseIndex : .zero
         let before = server.table.byteCount
-        server.table.release(through: max(settled, unneeded))
+        server.table.release(through: max(settled, lastUnneededEntry(of: server)))
         memoryBytes -= before - server.table.byteCount
+    }
+
+    /// Whether some entries in memory can be released, now or once they are applied.
+    func hasEntriesToRelease(_ server: HostedServer) -> Bool {
+        max(server.storage.flushed, lastUnneededEntry(of: server)) >= server.table.firstIndex
+    }
+
+    /// The entries through this index need not be flushed, since a snapshot replaces them.
+    private func lastUnneededEntry(of server: HostedServer) -> LogIndex {
+        let isReplaced = server.storage.floor?.liveCount == 0 && !server.storage.hasUnwrittenTruncation
+        return isReplaced ? server.core.logTerms.baseIndex : .zero
     }
 }

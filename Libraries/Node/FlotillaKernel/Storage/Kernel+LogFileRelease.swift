@@ -15,6 +15,7 @@ extension Kernel {
         let files = files.map(withoutTruncatedEntries)
         for file in files { closedFiles.append(file) }
         for file in files { flushLargeShares(of: file) }
+        if let newest = files.last { flushInTurns(newest) }
         emptyOldestFile()
         releaseLogFiles()
     }
@@ -25,10 +26,34 @@ extension Kernel {
         releaseLogFiles()
     }
 
+    // MARK: Many servers
+
+    /// How many files wait beyond `logFilesBehind`. Most of the cost of a small segment is its file, so many servers that
+    /// share the log are flushed less often.
+    private var extraLogFiles: Int {
+        min(configuration.extraLogFiles, closedFiles.writers / configuration.serversPerExtraLogFile)
+    }
+
+    /// Flushes some of many servers for each full file, so that each has had its turn before the file must go. Flushing
+    /// all at once would need twice the memory, and the disk in bursts. A server that was flushed a short while ago misses its turn.
+    private func flushInTurns(_ file: WALFileContents) {
+        guard extraLogFiles > 0, retryWritesAt == nil else { return }
+        let period = configuration.logFilesBehind + extraLogFiles
+        for share in file.shares {
+            guard let server = hosted(share.server), server.slot % period == Int(file.sequence % UInt64(period)),
+                server.table.byteCount > max(configuration.carryBytes, share.bytes * period / 3),
+                !isSnapshotNear(server, writing: share.bytes)
+            else { continue }
+            startFlush(of: server, through: share.last)
+        }
+    }
+
     // MARK: The oldest file
 
     /// Whether the oldest file must be emptied, because too many wait or there is no room for another.
-    private var mustEmptyOldestFile: Bool { closedFiles.count > configuration.logFilesBehind || walStatus.limitReached }
+    private var mustEmptyOldestFile: Bool {
+        closedFiles.count > configuration.logFilesBehind + extraLogFiles || walStatus.limitReached
+    }
 
     /// Empties the oldest file if too many wait.
     func emptyOldestFile() {

@@ -81,8 +81,6 @@ package struct ServerStorage {
     package internal(set) var isInstalling = false
     /// Whether there is no machine yet, because its snapshot was not read.
     var isMachineMissing = false
-    /// The bytes of the entries that were applied since the last snapshot.
-    var bytesSinceSnapshot = 0
     /// The release cursor: the machine does not need the log through here.
     var cursor = LogIndex.zero
     /// Whether the machine has asked for a checkpoint.

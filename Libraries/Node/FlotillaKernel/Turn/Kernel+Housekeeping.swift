@@ -79,10 +79,12 @@ extension Kernel {
             if !nodesToRebuild.isEmpty { rebuildMembers(of: server) }
             raiseFormatLevel(of: server)
             lookForWillingLeader(of: server)
-            server.releaseSpareMemory()
+            let isBusy = server.applied != server.appliedAtLastVisit
+            server.appliedAtLastVisit = server.applied
+            if isBusy { noteMemory(of: server) } else { server.releaseSpareMemory() }
             releaseReadEntries(of: server)
             checkDiskUse(of: server)
-            if !server.isDirty, !server.needsVisits { sweep.markIdle(slot) }
+            if !server.isDirty, !isBusy, !server.needsVisits { sweep.markIdle(slot) }
         }
     }
 }

@@ -11,6 +11,7 @@ extension Kernel {
     /// A dirty server is tracked at the end of its turn if it has to be. So this is only needed where something begins
     /// to wait and the server does not become dirty.
     func trackTimeouts(of server: HostedServer) {
+        server.isPlain = false
         guard !server.isTracked else { return }
         server.isTracked = true
         trackedServers.append(server)
@@ -18,7 +19,7 @@ extension Kernel {
 
     /// Puts a server on the lists for periodic checks where it belongs there; called at the end of its turn.
     func updateTracking(of server: HostedServer) {
-        if !server.isTracked, server.hasTimeouts { trackTimeouts(of: server) }
+        if !server.isPlain, !server.isTracked, server.hasTimeouts { trackTimeouts(of: server) }
         if !server.isUnrecorded, server.hasUnrecordedProgress {
             server.isUnrecorded = true
             unrecordedServers.append(server)

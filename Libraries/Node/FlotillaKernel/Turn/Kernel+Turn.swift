@@ -8,7 +8,7 @@ extension Kernel {
 
     /// When `advance` must be called next.
     public var deadline: Instant {
-        min(nextHousekeeping, deadlines.earliest ?? nextHousekeeping)
+        min(nextHousekeeping, deadlines.earliest ?? nextHousekeeping, slowServers.nextTurn ?? nextHousekeeping)
     }
 
     /// Tells the kernel the time; to be called before anything else is reported. All that is reported until the next
@@ -30,6 +30,7 @@ extension Kernel {
             fireTimers(of: server)
             if let deadline = server.core.deadline, deadline <= now { step(server, .tick) } else { arm(server) }
         }
+        wakeSlowServerIfDue()
         if nextHousekeeping <= now { doHousekeeping() }
     }
 
@@ -63,15 +64,17 @@ extension Kernel {
         if status.diskFull { discarded.tidy(by: now + .seconds(1)) }
         disk.completed(status, at: now, limit: configuration.diskStallLimit)
         if !durableWaiters.isEmpty { checkDurableChanges() }
+        expectServers(of: notices)
         for notice in notices {
+            prefetcher.advance()
             switch notice {
             case .entries(let uid, let epoch, let index, _):
                 guard let server = servers[uid] else {
                     entriesDurable(ofStopped: uid, epoch: epoch, through: index)
                     continue
                 }
-                acknowledge(.entriesDurable(epoch: epoch, through: index), by: server)
-                if !server.monitors.memberReadings.isEmpty { startMemberReadings(of: server) }
+                acknowledge(by: server) { $0.step(durable: epoch, through: index, now: now, actions: &$1) }
+                if !server.isPlain { startMemberReadings(of: server) }
             case .hardState(let uid, let state):
                 guard let server = servers[uid] else {
                     hardStateDurable(ofStopped: uid, state)
@@ -114,26 +117,34 @@ extension Kernel {
     }
 
     private func finishTurnOfServers() {
+        expectDirtyServers()
         var position = 0
         // The effects of a state machine may make a server dirty again, which appends to the list.
         while position < dirtyServers.count {
+            prefetcher.advance()
             let server = dirtyServers[position]
             position += 1
             server.isDirty = false
             if server.isDeleted { continue }
             if finishTurn(of: server) { unfinishedServers.append(server) }
-            if !server.isDeleted { updateTracking(of: server) }
+            if server.isDeleted { continue }
+            updateTracking(of: server)
+            updatePlainness(of: server)
         }
+        sealOpenBatch()
         dirtyServers.removeAll(keepingCapacity: true)
     }
 
     /// - Returns: whether the server has more to do in the next turn.
     private func finishTurn(of server: HostedServer) -> Bool {
-        if server.isStopped { return false }
-        if server.core.isGated { checkGate(of: server) }
-        appendForMachine(of: server)
-        if !server.monitors.memberReadings.isEmpty { startMemberReadings(of: server) }
-        let hasLow = appendLowPriorityCommands(of: server)
+        var more = false
+        if !server.isPlain {
+            if server.isStopped { return false }
+            if server.core.isGated { checkGate(of: server) }
+            appendForMachine(of: server)
+            startMemberReadings(of: server)
+            more = appendLowPriorityCommands(of: server)
+        }
         seal(server)
         if server.core.needsFlush {
             var actions = takeScratch()
@@ -141,21 +152,27 @@ extension Kernel {
             perform(&actions, for: server)
             updateRemovalStatus(of: server)
         }
-        notifyRoles(of: server)
-        let hasToTell = deliverAuxEvents(of: server)
-        let more = applyCommitted(server)
-        // A role may have waited for the entries that have just been applied.
+        if !server.isPlain {
+            notifyRoles(of: server)
+            if deliverAuxEvents(of: server) { more = true }
+        }
+        if applyCommitted(server) { more = true }
+        if !server.isPlain { answerWaiters(of: server) }
+        if !starts.isEmpty { finishStartIfLed(server) }
+        if server.core.endIndex != nil, deleteIfClusterEnded(server) { return false }
+        arm(server)
+        return more
+    }
+
+    /// Does what may have waited for the entries that have just been committed or applied.
+    private func answerWaiters(of server: HostedServer) {
         notifyRoles(of: server)
         answerDisplaced(of: server)
         answerChangeWaiters(of: server)
         if !server.logWaiters.isEmpty { answerLogWaiters(of: server) }
         answerSessions(of: server)
         if !server.sessions.earlyKeepAlives.isEmpty { attachEarlyClients(of: server) }
-        if !starts.isEmpty { finishStartIfLed(server) }
         if server.isShrinkPending { sendLeftBehindOnceCommitted(server) }
-        if deleteIfClusterEnded(server) { return false }
-        arm(server)
-        return more || hasLow || hasToTell
     }
 
     /// Takes all of `output`, and leaves it empty.
@@ -189,7 +206,7 @@ extension Kernel {
     }
 
     func returnScratch(_ actions: inout Actions) {
-        actions.removeAll(keepingCapacity: true)
+        if !actions.list.isEmpty { actions.removeAll(keepingCapacity: true) }
         swap(&actions, &scratch)
     }
 }

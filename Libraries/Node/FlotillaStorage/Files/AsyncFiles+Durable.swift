@@ -48,14 +48,17 @@ extension AsyncFiles {
         }
         // The process that created the lowest existing directory may have been killed before the name was durable.
         if !current.isEmpty, current != "/" { try await syncParentIfAllowed(of: current) }
-        for directory in missing.reversed() {
-            do {
-                try await perform(.makeDirectory(path: directory))
-            } catch {
-                guard error.isAlreadyThere else { throw error }
-            }
-            try await syncParent(of: directory)
+        for directory in missing.reversed() { try await durablyMakeLastDirectory(of: directory) }
+    }
+
+    /// Creates a directory in one that exists durably, unless it is there, and syncs its parent.
+    func durablyMakeLastDirectory(of path: String) async throws(FileSystemError) {
+        do {
+            try await perform(.makeDirectory(path: path))
+        } catch {
+            guard error.isAlreadyThere else { throw error }
         }
+        try await syncParent(of: path)
     }
 
     /// If this user may not read the directory above, someone else has created it and is responsible for its name.

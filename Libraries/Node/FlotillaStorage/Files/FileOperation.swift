@@ -18,6 +18,9 @@ public struct OpenOptions: OptionSet, Hashable, Sendable {
     /// Truncates the file to its first `AlignedMemory.alignment` bytes, which frees the rest of its space. It must be
     /// that long, and opened for writing.
     public static let headOnly = OpenOptions(rawValue: 32)
+    /// A hint that what is written will seldom be read, so long writes may bypass the page cache. Unlike `direct`, it
+    /// asks nothing of their offsets and lengths.
+    public static let uncached = OpenOptions(rawValue: 64)
 }
 
 /// An operation of a `FileSystem`.

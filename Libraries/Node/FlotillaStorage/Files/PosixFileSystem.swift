@@ -20,6 +20,8 @@ public final class PosixFileSystem: FileSystem {
     private let handler: FileCompletionHandler
     /// The paths of open files, for error messages.
     private let paths = Mutex<[Int32: String]>([:])
+    /// The open files whose long writes bypass the page cache.
+    private let uncached = Mutex<Set<OpenFile>>([])
 
     /// A file system that passes its completions to `handler`.
     public init(handler: @escaping FileCompletionHandler) {
@@ -50,7 +52,8 @@ public final class PosixFileSystem: FileSystem {
         case .read(let file, let offset, let count, let memory):
             return .count(try read(file, at: offset, count: count, into: memory))
         case .write(let file, let offset, let count, let memory):
-            try write(file, at: offset, count: count, from: memory)
+            let done = try writeUncached(file, at: offset, count: count, from: memory)
+            try write(file, at: offset, count: count, from: memory, after: done)
         case .zeroFill(let file, let count): try zeroFill(file, count: count)
         case .writeOut(let file, let offset, let count): try writeOut(file, at: offset, count: count)
         case .syncData(let file): try call { Int(DurableSync.data(file.rawValue)) }
@@ -123,6 +126,9 @@ extension PosixFileSystem {
             }
         }
         paths.withLock { $0[descriptor] = path }
+        if options.contains(.uncached), flotilla_open_flag_direct() != 0 {
+            uncached.withLock { _ = $0.insert(OpenFile(descriptor)) }
+        }
         return OpenFile(descriptor)
     }
 
@@ -139,6 +145,7 @@ extension PosixFileSystem {
     private func close(_ file: OpenFile) throws(SystemError) {
         // Before the call, since another thread may get the descriptor's number right after it.
         let path = paths.withLock { $0.removeValue(forKey: file.rawValue) }
+        uncached.withLock { _ = $0.remove(file) }
         // Closing releases a lock only when nobody else has the file open. A child process that was just forked has.
         _ = flock(file.rawValue, LOCK_UN)
         // Never repeated: after `EINTR`, Linux has closed the descriptor, and another thread may already use its
@@ -170,11 +177,35 @@ extension PosixFileSystem {
         return done
     }
 
-    private func write(
+    /// Writes the whole blocks of a long write directly, if the file is `uncached` and its file system can.
+    ///
+    /// - Returns: how many bytes were written.
+    private func writeUncached(
         _ file: OpenFile, at offset: UInt64, count: Int, from memory: AlignedMemory
+    ) throws(SystemError) -> Int {
+        guard count >= AsyncFiles.burstBytes / 4, offset % UInt64(AlignedMemory.alignment) == 0,
+            uncached.withLock({ $0.contains(file) })
+        else { return 0 }
+        let whole = count - count % AlignedMemory.alignment
+        do {
+            try call { Int(fcntl(file.rawValue, F_SETFL, flotilla_open_flag_direct())) }
+            try write(file, at: offset, count: whole, from: memory)
+        } catch {
+            guard error.number == EINVAL else { throw error }
+            uncached.withLock { _ = $0.remove(file) }
+            try call { Int(fcntl(file.rawValue, F_SETFL, 0)) }
+            return 0
+        }
+        try call { Int(fcntl(file.rawValue, F_SETFL, 0)) }
+        return whole
+    }
+
+    /// - Parameter skipped: how many of the bytes are written already.
+    private func write(
+        _ file: OpenFile, at offset: UInt64, count: Int, from memory: AlignedMemory, after skipped: Int = 0
     ) throws(SystemError) {
         precondition(count <= memory.capacity, "a write past its memory")
-        var done = 0
+        var done = skipped
         while done < count {
             let position = off_t(offset) + off_t(done)
             let written = try call { pwrite(file.rawValue, memory.base + done, count - done, position) }
@@ -200,6 +231,8 @@ extension PosixFileSystem {
     }
 
     private func writeOut(_ file: OpenFile, at offset: UInt64, count: Int) throws(SystemError) {
+        // At most a part of a block is in the page cache.
+        if uncached.withLock({ $0.contains(file) }) { return }
         do {
             try call { Int(flotilla_write_out(file.rawValue, Int64(offset), Int64(count))) }
         } catch {

@@ -26,7 +26,6 @@ public enum DurableNotice: Sendable, Equatable {
 /// log was truncated.
 struct NoticeCollector {
     private enum Topic: Hashable {
-        case entries(ServerUID)
         case hardState(ServerUID)
         case created(ServerUID)
         case deleted(ServerUID)
@@ -36,11 +35,13 @@ struct NoticeCollector {
 
     private(set) var notices: [DurableNotice] = []
     private var places: [Topic: Int] = [:]
+    /// The same for entries, which most notices are about. This key is much cheaper to hash.
+    private var placesOfEntries = ServerMap<Int>()
 
     mutating func add(_ record: WALRecord) {
         switch record {
         case .entries(let record):
-            addEntries(record)
+            add(record)
         case .hardState(let uid, let state): put(.hardState(uid), .hardState(uid, state))
         case .serverCreated(let creation): put(.created(creation.uid), .serverCreated(creation.uid))
         case .serverDeleted(let uid, _, _, _): put(.deleted(uid), .serverDeleted(uid))
@@ -52,20 +53,23 @@ struct NoticeCollector {
 
     mutating func take() -> [DurableNotice] {
         defer {
+            let count = notices.count
             notices = []
-            places.removeAll(keepingCapacity: true)
+            notices.reserveCapacity(count)
+            if !places.isEmpty { places.removeAll(keepingCapacity: true) }
+            if placesOfEntries.count > 0 { placesOfEntries = ServerMap(capacity: placesOfEntries.count) }
         }
         return notices
     }
 
-    private mutating func addEntries(_ record: EntriesRecord) {
+    mutating func add(_ record: EntriesRecord) {
         let notice = DurableNotice.entries(
             record.uid, epoch: record.epoch, through: record.last, term: record.lastTerm)
-        // Runs of one server mostly follow each other, which saves the dictionary look-up.
-        if let last = notices.last, case .entries(let uid, _, _, _) = last, uid == record.uid {
-            notices[notices.count - 1] = notice
+        if let place = placesOfEntries[record.uid] {
+            notices[place] = notice
         } else {
-            put(.entries(record.uid), notice)
+            placesOfEntries[record.uid] = notices.count
+            notices.append(notice)
         }
     }
 

@@ -48,7 +48,8 @@ struct WALBatchBuilder {
             at: place)
     }
 
-    private mutating func append(_ record: EntriesRecord, limit: Int) -> UInt32? {
+    /// The same for entries.
+    mutating func append(_ record: EntriesRecord, limit: Int) -> UInt32? {
         let count = WALEntriesHead.byteCount + record.bytes.readableBytes
         guard let place = reserve(payload: count, limit: limit) else { return nil }
         WALEntriesHead(record).store(to: place + WALRecordEnvelope.byteCount)

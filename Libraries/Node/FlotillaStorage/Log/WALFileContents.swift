@@ -37,13 +37,12 @@ public struct WALFileContents: Equatable, Sendable {
 
 /// Counts the entries that were written to the current file, by server.
 struct WALFileTally {
-    private(set) var shares: [ServerUID: WALFileContents.Share] = [:]
+    private(set) var shares = ServerMap<WALFileContents.Share>()
 
     mutating func add(_ record: EntriesRecord) {
-        var share = shares[record.uid] ?? .init(server: record.uid, last: .zero, bytes: 0)
-        share.last = max(record.last, share.last)
-        share.bytes += record.bytes.readableBytes
-        shares[record.uid] = share
+        let (last, bytes) = (record.last, record.bytes.readableBytes)
+        let isKnown = shares.update(record.uid) { ($0.last, $0.bytes) = (max(last, $0.last), $0.bytes + bytes) }
+        if !isKnown { shares[record.uid] = .init(server: record.uid, last: last, bytes: bytes) }
     }
 
     /// Stops counting truncated entries. Otherwise the kernel would keep the file until their replacements are flushed, and
@@ -53,5 +52,5 @@ struct WALFileTally {
         shares[server]?.last = index.previous
     }
 
-    mutating func removeAll() { shares.removeAll(keepingCapacity: true) }
+    mutating func removeAll() { shares = ServerMap(capacity: shares.count) }
 }

@@ -4,12 +4,23 @@ import FlotillaWire
 /// Each new file repeats it in a checkpoint, so that older files can be deleted once their entries are stored
 /// elsewhere.
 struct WALNodeState: Sendable {
-    private struct Server: Sendable {
+    /// What never changes about a server. A class, so that the table of servers stays small.
+    private final class Origin: Sendable {
         let creation: ServerCreation
         /// The position of the server in the order of creation, which is also the order in a checkpoint.
         let order: UInt64
         /// The size of its `serverCreated` record in bytes.
-        let creationBytes: Int
+        let bytes: Int
+
+        init(_ creation: ServerCreation, order: UInt64, bytes: Int) {
+            self.creation = creation
+            self.order = order
+            self.bytes = bytes
+        }
+    }
+
+    private struct Server: Sendable {
+        let origin: Origin
         var hardState: HardState?
         var truncatedFrom: LogIndex?
         var floor: (index: LogIndex, term: Term)?
@@ -27,7 +38,7 @@ struct WALNodeState: Sendable {
         }
     }
 
-    private var servers: [ServerUID: Server] = [:]
+    private var servers = ServerMap<Server>()
     private var lost: Set<ServerUID> = []
     private var tombstones: [ServerUID: Tombstone] = [:]
     private var peers: [NodeID: KnownPeer] = [:]
@@ -52,7 +63,12 @@ struct WALNodeState: Sendable {
     private static let tombstoneBytes = WALRecord.serverDeleted(.none, .none, index: .zero, term: .zero).byteCount
 
     /// Whether the log accepts records of a server: it was created, and is neither lost nor deleted.
-    func isLive(_ uid: ServerUID) -> Bool { servers[uid] != nil && !lost.contains(uid) }
+    @inline(__always)
+    func isLive(_ uid: ServerUID) -> Bool { servers.contains(uid) && (lost.isEmpty || !lost.contains(uid)) }
+
+    /// Fetches the state of a server into the processor's cache, without waiting for it.
+    @inline(__always)
+    func prefetch(_ uid: ServerUID) { servers.prefetch(uid) }
 
     /// Whether a server is lost.
     func isLost(_ uid: ServerUID) -> Bool { lost.contains(uid) }
@@ -61,7 +77,7 @@ struct WALNodeState: Sendable {
     var sortedLost: [ServerUID] { lost.sorted() }
 
     /// The creation of a server; `nil` if it is deleted or unknown.
-    func creation(of uid: ServerUID) -> ServerCreation? { servers[uid]?.creation }
+    func creation(of uid: ServerUID) -> ServerCreation? { servers[uid]?.origin.creation }
 
     /// Whether a server was deleted.
     func isDeleted(_ uid: ServerUID) -> Bool { tombstones[uid] != nil }
@@ -73,22 +89,21 @@ struct WALNodeState: Sendable {
     var sortedPeers: [KnownPeer] { peers.values.sorted { $0.nodeID < $1.nodeID } }
 
     /// The live servers in the order of their creation.
-    var liveServers: [ServerUID] { sortedServers.map(\.creation.uid).filter { !lost.contains($0) } }
+    var liveServers: [ServerUID] { sortedServers.map(\.origin.creation.uid).filter { !lost.contains($0) } }
 
     /// Applies a record. The caller must drop records of servers that are lost or deleted.
     mutating func apply(_ record: WALRecord) {
         switch record {
-        case .entries(let record):
-            // Changed in place: reading the server out would copy its whole state for each batch.
-            if let place = servers.index(forKey: record.uid) { servers.values[place].extend(record) }
+        case .entries(let record): extend(by: record)
         case .hardState(let uid, let state): servers[uid]?.hardState = state
         case .truncated(let uid, let from): truncate(uid, from: from)
         case .serverCreated(let creation): create(creation)
         case .serverDeleted(let uid, let clusterID, let index, let term):
-            creationBytes -= servers.removeValue(forKey: uid)?.creationBytes ?? 0
+            creationBytes -= servers[uid]?.origin.bytes ?? 0
+            servers[uid] = nil
             lost.remove(uid)
             tombstones[uid] = Tombstone(uid: uid, clusterID: clusterID, index: index, term: term)
-        case .lastApplied(let uid, let index): servers[uid]?.lastApplied = index
+        case .lastApplied(let uid, let index): servers.update(uid) { $0.lastApplied = index }
         case .logEnd(let uid, let index, let term): servers[uid]?.end = (index, term)
         case .snapshotFloor(let uid, let index, let term):
             servers[uid]?.floor = (index, term)
@@ -108,6 +123,9 @@ struct WALNodeState: Sendable {
         }
     }
 
+    /// Applies a record of entries.
+    mutating func extend(by record: EntriesRecord) { servers.update(record.uid) { $0.extend(record) } }
+
     /// Stops repeating the deletion of these servers. Older records of a server are released no later than the record
     /// of its deletion, so recovery does not find them without it.
     mutating func forgetDeletions(_ servers: some Sequence<ServerUID>) {
@@ -118,8 +136,8 @@ struct WALNodeState: Sendable {
     func records() -> [WALRecord] {
         var records: [WALRecord] = []
         for server in sortedServers {
-            let uid = server.creation.uid
-            records.append(.serverCreated(server.creation))
+            let uid = server.origin.creation.uid
+            records.append(.serverCreated(server.origin.creation))
             guard !lost.contains(uid) else { continue }
             if let state = server.hardState { records.append(.hardState(uid, state)) }
             if let floor = server.floor { records.append(.snapshotFloor(uid, floor.index, floor.term)) }
@@ -137,14 +155,14 @@ struct WALNodeState: Sendable {
         return records
     }
 
-    private var sortedServers: [Server] { servers.values.sorted { $0.order < $1.order } }
+    private var sortedServers: [Server] { servers.values.sorted { $0.origin.order < $1.origin.order } }
 
     private mutating func create(_ creation: ServerCreation) {
         // A checkpoint repeats servers that are known already.
         guard servers[creation.uid] == nil else { return }
         tombstones[creation.uid] = nil
         let bytes = WALRecord.serverCreated(creation).byteCount
-        servers[creation.uid] = Server(creation: creation, order: nextOrder, creationBytes: bytes)
+        servers[creation.uid] = Server(origin: Origin(creation, order: nextOrder, bytes: bytes))
         creationBytes += bytes
         nextOrder += 1
     }

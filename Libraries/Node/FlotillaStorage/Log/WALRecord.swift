@@ -149,7 +149,7 @@ public enum WALRecord: Sendable {
     /// A server truncated its log: all entries from an index on are gone.
     case truncated(ServerUID, from: LogIndex)
     /// A server was created.
-    case serverCreated(ServerCreation)
+    indirect case serverCreated(ServerCreation)
     /// A server was deleted. Only its tombstone remains.
     case serverDeleted(ServerUID, ClusterID, index: LogIndex, term: Term)
     /// How far a server has applied its log. The index must not be ahead of the durable entries.
@@ -160,7 +160,7 @@ public enum WALRecord: Sendable {
     /// file must be in segments or below a snapshot. Only the log itself writes this, in its checkpoints.
     case logEnd(ServerUID, LogIndex, Term)
     /// Another node was met, or has changed.
-    case peer(KnownPeer)
+    indirect case peer(KnownPeer)
     /// A server's data is damaged. Under this UID it never votes, acknowledges or counts again, and only its deletion
     /// may follow. The log may not know its creation.
     case serverLost(ServerUID)

@@ -1,3 +1,4 @@
+import DequeModule
 import FlotillaWire
 import NIOCore
 
@@ -51,30 +52,44 @@ extension WriteAheadLog {
         let space = spaceForBatch(current)
         takeCheckpoint(space: space)
         guard checkpoint.isEmpty else { return }
-        while let next = queue.first {
-            guard isWanted(next.record) else {
-                removeFirst(next)
-                continue
-            }
-            guard builder.append(.record(next.record), limit: limit(space)) != nil else { return }
-            removeFirst(next)
-            self.current?.isUsed = true
+        while let next = queue.popFirst() {
+            let isLast = next.isLast
             switch next.record {
             case .entries(let entries):
-                status.queuedBytes -= entries.bytes.readableBytes
-                contents.add(entries)
-            case .truncated(let uid, let index): contents.truncate(uid, from: index)
-            case .filesReleased(let oldest): releasing = max(oldest, releasing ?? 0)
-            default: break
+                guard add(entries, limit: limit(space)) else {
+                    return queue.prepend(Queued(record: .entries(entries), isLast: isLast))
+                }
+            case let other: guard add(other, limit: limit(space)) else { return queue.prepend(Queued(record: other)) }
             }
-            nodeState.apply(next.record)
-            collector.add(next.record)
+            if isLast { taken += 1 }
         }
     }
 
-    private func removeFirst(_ queued: Queued) {
-        queue.removeFirst()
-        if queued.isLast { taken += 1 }
+    /// Adds entries to the batch, or drops them if their server is gone.
+    ///
+    /// - Returns: `false` if they don't fit.
+    private func add(_ entries: EntriesRecord, limit: Int) -> Bool {
+        if isWanted(of: entries.uid) {
+            guard builder.append(entries, limit: limit) != nil else { return false }
+            current?.isUsed = true
+            contents.add(entries)
+            nodeState.extend(by: entries)
+            collector.add(entries)
+        }
+        status.queuedBytes -= entries.bytes.readableBytes
+        return true
+    }
+
+    /// The same for any other record.
+    private func add(_ record: WALRecord, limit: Int) -> Bool {
+        guard isWanted(record) else { return true }
+        guard builder.append(.record(record), limit: limit) != nil else { return false }
+        current?.isUsed = true
+        if case .truncated(let uid, let index) = record { contents.truncate(uid, from: index) }
+        if case .filesReleased(let oldest) = record { releasing = max(oldest, releasing ?? 0) }
+        nodeState.apply(record)
+        collector.add(record)
+        return true
     }
 
     /// How long the batch may become with the next record. Only its first record may exceed `batchLimit`.
@@ -86,12 +101,14 @@ extension WriteAheadLog {
         switch record {
         case .serverCreated(let creation): return !nodeState.isDeleted(creation.uid)
         case .serverLost(let uid), .serverDeleted(let uid, _, _, _): return !nodeState.isDeleted(uid)
-        default: break
+        default: return record.uid.map(isWanted) ?? true
         }
-        guard let uid = record.uid, !nodeState.isLive(uid) else { return true }
+    }
+
+    private func isWanted(of uid: ServerUID) -> Bool {
+        guard !nodeState.isLive(uid) else { return true }
         precondition(
             nodeState.isDeleted(uid) || nodeState.isLost(uid), "a record of server \(uid), which was never created")
-        if case .entries(let entries) = record { status.queuedBytes -= entries.bytes.readableBytes }
         return false
     }
 

@@ -149,7 +149,8 @@ public final class WriteAheadLog {
     /// Queues records, and writes them at once if no batch is in flight.
     ///
     /// Each record must belong to a server that an earlier record created, or to no server.
-    public func append(_ records: some Sequence<WALRecord>) {
+    @_specialize(exported:false,where Records == [WALRecord])
+    public func append<Records: Sequence<WALRecord>>(_ records: Records) {
         guard failure == nil, !stopping else { return }
         for record in records { enqueue(record) }
         pump()
@@ -201,12 +202,20 @@ public final class WriteAheadLog {
         }
     }
 
-    private func enqueue(_ record: WALRecord) {
-        guard case .entries(let entries) = record else {
-            queue.append(Queued(record: record))
-            return
+    @inline(__always)
+    private func enqueue(_ record: consuming WALRecord) {
+        let entries: EntriesRecord
+        switch consume record {
+        case .entries(let record): entries = record
+        case let other: return queue.append(Queued(record: other))
         }
         status.queuedBytes += entries.bytes.readableBytes
+        // The batch needs these, and with many servers they are seldom in the cache.
+        nodeState.prefetch(entries.uid)
+        contents.shares.prefetch(entries.uid)
+        guard entries.bytes.readableBytes > settings.batchLimit else {
+            return queue.append(Queued(record: .entries(entries)))
+        }
         for part in entries.split(limit: settings.batchLimit) {
             queue.append(Queued(record: .entries(part), isLast: part.last == entries.last))
         }

@@ -77,7 +77,10 @@ extension ByteBuffer {
             }
             return offset
         }
-        guard length > 0, let entries = readSlice(length: length) else { preconditionFailure("entries end early") }
+        precondition(length > 0 && length <= readableBytes, "entries end early")
+        var entries = self
+        entries.moveWriterIndex(to: readerIndex + length)
+        moveReaderIndex(forwardBy: length)
         return entries
     }
 }
@@ -85,7 +88,6 @@ extension ByteBuffer {
 extension EntriesRecord {
     /// Splits the entries into runs of at most `limit` bytes each, unless a single entry is longer.
     func split(limit: Int) -> [EntriesRecord] {
-        guard bytes.readableBytes > limit else { return [self] }
         var parts: [EntriesRecord] = []
         var rest = self
         while rest.count > 0 {

@@ -1,4 +1,3 @@
-import DequeModule
 import FlotillaWire
 import NIOCore
 
@@ -10,7 +9,7 @@ extension MemoryTable {
     /// An encoded entry; `nil` if the table does not contain it.
     public func entry(at index: LogIndex) -> ByteBuffer? {
         guard contains(index) else { return nil }
-        let batch = batches[place(of: index)]
+        let batch = batch(with: index)
         let start = start(of: index, in: batch)
         let length = batch.bytes.withUnsafeReadableBytes { bytes -> Int in
             precondition(bytes.count - start >= EntryHeader.byteCount, "entries end in the middle of a header")
@@ -20,8 +19,8 @@ extension MemoryTable {
     }
 
     private func start(of index: LogIndex, in batch: Region) -> Int {
-        // Small batches are not worth marks, and may still be merged with others.
-        guard batch.bytes.readableBytes >= Self.looseBatchBytes else { return batch.offset(of: index) }
+        // Small batches are not worth marks.
+        guard batch.bytes.readableBytes >= Self.smallBatchBytes else { return offset(of: index, in: batch) }
         let place = index - batch.first
         let mark = Int(marks(of: batch)[place / Self.markStride])
         return batch.bytes.withUnsafeReadableBytes { bytes in
@@ -29,18 +28,18 @@ extension MemoryTable {
         }
     }
 
-    /// The marks of a batch, created at the first use.
+    /// The marks of a batch. They are created at the first use, and extended when the batch has grown.
     private func marks(of batch: Region) -> [UInt32] {
-        if let marks = marks[batch.first] { return marks }
-        var made: [UInt32] = []
-        made.reserveCapacity((batch.count + Self.markStride - 1) / Self.markStride)
+        let count = (batch.count + Self.markStride - 1) / Self.markStride
+        var made = marks[batch.first] ?? [0]
+        guard made.count < count else { return made }
+        made.reserveCapacity(count)
         batch.bytes.withUnsafeReadableBytes { bytes in
-            var offset = 0
-            for place in stride(from: 0, to: batch.count, by: Self.markStride) {
-                made.append(UInt32(offset))
+            var offset = Int(made[made.count - 1])
+            while made.count < count {
                 offset += EntryRun.byteCount(
-                    of: min(Self.markStride, batch.count - place),
-                    in: UnsafeRawBufferPointer(rebasing: bytes[offset...]))
+                    of: Self.markStride, in: UnsafeRawBufferPointer(rebasing: bytes[offset...]))
+                made.append(UInt32(offset))
             }
         }
         marks[batch.first] = made

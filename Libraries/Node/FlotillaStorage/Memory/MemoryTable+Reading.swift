@@ -11,74 +11,116 @@ extension MemoryTable {
         from: LogIndex, through: LogIndex, bytes limit: Int
     ) -> (through: LogIndex, bytes: Int) {
         precondition(from <= through && contains(from) && contains(through), "a range that is not in the table")
-        if let bytes = newest(from: from, through: through)?.readableBytes, bytes <= limit { return (through, bytes) }
-        var place = place(of: from)
+        if from == newest.index, through == lastIndex, tail.bytes.readableBytes - newest.offset <= limit {
+            return (through, tail.bytes.readableBytes - newest.offset)
+        }
         var used = 0
         var next = from
         while next <= through {
-            let batch = batches[place]
-            let start = batch.offset(of: next)
-            if batch.last <= through, used + batch.bytes.readableBytes - start <= limit {
-                used += batch.bytes.readableBytes - start
-                next = batch.last.next
-                place += 1
-                continue
+            let run = run(from: next, through: through)
+            guard used + run.bytes.readableBytes <= limit else {
+                let fit = run.extent(from: next, through: through, bytes: limit - used)
+                return next == from || used + fit.bytes <= limit
+                    ? (fit.through, used + fit.bytes) : (next.previous, used)
             }
-            let wanted = min(batch.last, through) - next + 1
-            let fit = batch.bytes.withUnsafeReadableBytes { bytes in
-                EntryRun.prefix(
-                    of: wanted, in: UnsafeRawBufferPointer(rebasing: bytes[start...]), limit: limit - used)
-            }
-            used += fit.bytes
-            next = next + fit.count
-            if fit.count < wanted { break }
-            place += 1
+            used += run.bytes.readableBytes
+            next = run.last.next
         }
-        guard next == from else { return (next.previous, used) }
-        return (from, regions(from: from, through: from).reduce(0) { $0 + $1.bytes.readableBytes })
+        return (through, used)
+    }
+
+    /// The first entries of a range, as far as they are stored back to back. They share memory with the table.
+    @inline(__always)
+    package func run(from: LogIndex, through: LogIndex) -> Region {
+        precondition(from <= through && contains(from) && contains(through), "a range that is not in the table")
+        if from == newest.index, through == lastIndex {
+            var bytes = tail.bytes
+            bytes.moveReaderIndex(forwardBy: newest.offset)
+            return Region(first: from, count: through - from + 1, bytes: bytes)
+        }
+        return olderRun(from: from, through: through)
+    }
+
+    private func olderRun(from: LogIndex, through: LogIndex) -> Region {
+        let batch = batch(with: from)
+        return part(of: batch, from: from, through: min(through, batch.last))
+    }
+
+    /// Like `run`, for the one reader that goes through the log in order. The table remembers where it has stopped.
+    package func readOn(from: LogIndex, through: LogIndex) -> Region {
+        let start = from == newest.index ? newest.offset : offset(of: from, in: batch(with: from))
+        let run = run(from: from, through: through)
+        cursor = Position(index: run.last.next, offset: start + run.bytes.readableBytes)
+        return run
     }
 
     /// The encoded entries of a range, as slices that share memory with the table.
     public func slices(from: LogIndex, through: LogIndex) -> [ByteBuffer] {
-        if let bytes = newest(from: from, through: through) { return [bytes] }
-        return regions(from: from, through: through).map(\.bytes)
-    }
-
-    /// The newest batch, if it is the whole range. It mostly is, because new entries are sent and applied at once.
-    private func newest(from: LogIndex, through: LogIndex) -> ByteBuffer? {
-        guard through == lastIndex, let last = batches.last, last.first == from else { return nil }
-        return last.bytes
+        regions(from: from, through: through).map(\.bytes)
     }
 
     /// The entries of a range as contiguous regions with their indexes. Empty for an empty range.
     public func regions(from: LogIndex, through: LogIndex) -> [Region] {
-        guard from <= through else { return [] }
-        precondition(contains(from) && contains(through), "a range that is not in the table")
         var regions: [Region] = []
-        var place = place(of: from)
         var next = from
         while next <= through {
-            let batch = batches[place]
-            let last = min(batch.last, through)
-            let start = batch.offset(of: next)
-            let end = batch.offset(of: last.next)
-            regions.append(Region(first: next, count: last - next + 1, bytes: batch.slice(start, end - start)))
-            next = last.next
-            place += 1
+            let run = run(from: next, through: through)
+            regions.append(run)
+            next = run.last.next
         }
         return regions
     }
 
-    /// The position of the batch that contains an index. The last batch is tried first, as it is needed most.
-    func place(of index: LogIndex) -> Int {
-        if let last = batches.last, last.first <= index { return batches.count - 1 }
+    /// The first index of those last entries up to `last` that fit into a number of bytes together.
+    package func start(ofBytes limit: Int, through last: LogIndex) -> LogIndex {
+        var excess = byteCount(through: last) - limit
+        var next = firstIndex
+        while excess > 0, next <= min(last, lastIndex) {
+            let dropped = extent(from: next, through: min(last, lastIndex), bytes: excess)
+            excess -= dropped.bytes
+            next = dropped.through.next
+        }
+        return next
+    }
+
+    /// The size of the entries through an index.
+    package func byteCount(through last: LogIndex) -> Int {
+        guard last >= firstIndex, !isEmpty else { return 0 }
+        return extent(from: firstIndex, through: min(last, lastIndex), bytes: .max).bytes
+    }
+
+    /// The batch that contains an index.
+    func batch(with index: LogIndex) -> Region {
+        if tail.first <= index { return tail }
         var low = 0
-        var high = batches.count - 1
+        var high = closed.count - 1
         while low < high {
             let middle = (low + high + 1) / 2
-            if batches[middle].first <= index { low = middle } else { high = middle - 1 }
+            if closed[middle].first <= index { low = middle } else { high = middle - 1 }
         }
-        return low
+        return closed[low]
+    }
+
+    /// Some entries of a batch, as a slice that shares memory.
+    @inline(__always)
+    func part(of batch: Region, from first: LogIndex, through last: LogIndex) -> Region {
+        let start = offset(of: first, in: batch)
+        let end = offset(of: last.next, in: batch, after: Position(index: first, offset: start))
+        return Region(first: first, count: last - first + 1, bytes: batch.slice(start, end - start))
+    }
+
+    /// The offset of an entry in its batch, or of the end of the batch. It walks there from the nearest known position.
+    @inline(__always)
+    func offset(of index: LogIndex, in batch: Region, after known: Position? = nil) -> Int {
+        if index - batch.first == batch.count { return batch.bytes.readableBytes }
+        var nearest = known ?? Position(index: batch.first, offset: 0)
+        if cursor.index > nearest.index, cursor.index <= index { nearest = cursor }
+        if newest.index > nearest.index, newest.index <= index { nearest = newest }
+        guard nearest.index < index else { return nearest.offset }
+        return batch.bytes.withUnsafeReadableBytes { bytes in
+            let rest = UnsafeRawBufferPointer(rebasing: bytes[nearest.offset...])
+            return nearest.offset + EntryRun.byteCount(of: index - nearest.index, in: rest)
+        }
     }
 }
 

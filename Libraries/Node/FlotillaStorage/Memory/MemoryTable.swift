@@ -7,8 +7,9 @@ import NIOCore
 /// Every entry is in the write-ahead log as well. When a flush has written it to a segment, the table can release it,
 /// and it is read from there (see `SegmentSet`).
 ///
-/// Entries stay encoded, in the batches in which they arrived, and are returned as slices that share memory with the
-/// table. Small batches are merged into chunks of 64 KiB, because each would need its own allocation.
+/// Entries stay encoded, and are returned as slices that share memory with the table. A large batch stays in the
+/// buffer in which it arrived. Small ones are copied to the end of a chunk, so that they need no allocation of their
+/// own. Each chunk is twice as large as the one before, up to 64 KiB.
 public final class MemoryTable {
     /// Consecutive entries, stored back to back.
     public struct Region: Sendable, Equatable {
@@ -23,25 +24,33 @@ public final class MemoryTable {
         public var last: LogIndex { first + (count - 1) }
     }
 
-    /// Smaller batches are merged.
-    static let looseBatchBytes = 8 << 10
-    /// The maximum size of a merged chunk. A power of two, since `ByteBuffer` allocates these.
+    /// The offset of an entry in its batch.
+    struct Position {
+        var index = LogIndex.zero
+        var offset = 0
+    }
+
+    /// Smaller batches are copied into chunks.
+    package static var smallBatchBytes: Int { 8 << 10 }
+    /// The maximum size of a chunk. A power of two, since `ByteBuffer` allocates these.
     static let chunkBytes = 64 << 10
 
-    var batches: Deque<Region> = []
     private var base: LogIndex
-    /// The number of small batches at the end that are not merged yet, and their size.
-    private var looseBatches = 0
-    private var looseBytes = 0
-
+    /// The index of the last entry. If the table is empty, the index after which it begins.
+    public private(set) var lastIndex: LogIndex
+    /// The size of all encoded entries in bytes.
+    public private(set) var byteCount = 0
+    /// The last batch. It has no entries only if the table is empty.
+    private(set) var tail = Region(first: .zero, count: 0, bytes: ByteBuffer())
+    /// Where the entries begin that were appended last, and where `readOn` has stopped. Most reads begin at one of
+    /// these, and need not walk through a chunk.
+    private(set) var newest = Position()
+    var cursor = Position()
+    /// The batches before `tail`.
+    private(set) var closed: Deque<Region> = []
     /// For batches in which single entries were looked up, the offsets of some of their entries (see
     /// `MemoryTable+Entry.swift`). The key is the index of the batch's first entry.
     var marks: [LogIndex: [UInt32]] = [:]
-
-    /// The size of all encoded entries in bytes.
-    public private(set) var byteCount = 0
-    /// The index of the last entry. If the table is empty, the index after which it begins.
-    public private(set) var lastIndex: LogIndex
 
     /// An empty table. Its first entry must directly follow `base`.
     public init(after base: LogIndex = .zero) {
@@ -63,110 +72,103 @@ public final class MemoryTable {
     public func append(_ bytes: ByteBuffer, first: LogIndex, count: Int) {
         precondition(first == lastIndex.next, "entries that don't follow the log")
         precondition(count > 0 && bytes.readableBytes >= count * EntryHeader.byteCount, "entries without bytes")
-        let isLoose = bytes.readableBytes < Self.looseBatchBytes
-        if !isLoose || looseBytes + bytes.readableBytes > Self.chunkBytes { gather() }
-        batches.append(Region(first: first, count: count, bytes: isLoose ? bytes : Self.compact(bytes)))
-        if isLoose {
-            looseBatches += 1
-            looseBytes += bytes.readableBytes
+        if bytes.readableBytes >= Self.smallBatchBytes {
+            begin(Region(first: first, count: count, bytes: Self.compact(bytes)))
+        } else if tail.bytes.writableBytes < bytes.readableBytes || tail.bytes.capacity > Self.chunkBytes {
+            let capacity = min(2 * tail.bytes.capacity, byteCount, Self.chunkBytes)
+            begin(Region(first: first, count: count, bytes: Self.copy(bytes, capacity: capacity)))
+        } else if tail.bytes.modifyIfUniquelyOwned({ $0.writeRaw(bytes) }) != nil {
+            newest = Position(index: first, offset: tail.bytes.readableBytes - bytes.readableBytes)
+            tail.count += count
+        } else {
+            // Somebody keeps a slice of the chunk. That may happen to the next one too, so it begins small.
+            begin(Region(first: first, count: count, bytes: Self.copy(bytes)))
         }
         byteCount += bytes.readableBytes
         lastIndex = first + (count - 1)
+    }
+
+    private func begin(_ batch: Region) {
+        if !isEmpty { closed.append(tail) }
+        tail = batch
+        newest = Position(index: batch.first, offset: 0)
+    }
+
+    /// The memory that appending and reading the newest entries need in the table itself.
+    package var memory: MemoryRange { MemoryRange(of: self, bytes: 128) }
+
+    /// The memory that they need in the last batch, if the next batch has a number of bytes.
+    package func memoryOfTail(expecting bytes: Int) -> (owner: MemoryRange, free: MemoryRange, newest: MemoryRange) {
+        (
+            MemoryRange(ownerOf: tail.bytes),
+            MemoryRange(of: tail.bytes, from: tail.bytes.writerIndex, bytes: min(bytes, tail.bytes.writableBytes)),
+            MemoryRange(of: tail.bytes, from: tail.bytes.readerIndex + newest.offset, bytes: min(bytes, 128))
+        )
     }
 
     /// Removes all entries from an index on, which must not be before `firstIndex`.
     public func truncate(from index: LogIndex) {
         precondition(index > base, "a truncation of what is not in the table")
         guard index <= lastIndex else { return }
-        while let last = batches.last, last.first >= index { drop(batches.removeLast()) }
-        if let last = batches.last, last.last >= index {
-            let kept = prefix(of: batches.removeLast(), through: index.previous)
-            drop(last)
-            byteCount += kept.bytes.readableBytes
-            batches.append(kept)
+        guard index > firstIndex else { return reset(after: base) }
+        while tail.first >= index {
+            drop(tail)
+            tail = closed.removeLast()
         }
+        if tail.last >= index { tail = shorten(tail, to: tail.first...index.previous) }
+        (newest, cursor) = (Position(), Position())
         lastIndex = index.previous
-        // The small batches that are left are not worth merging any more.
-        looseBatches = 0
-        looseBytes = 0
     }
 
-    /// Releases the batches that end at or before an index. Entries before the index may stay, if their batch contains
-    /// later ones.
+    /// Releases the entries through an index. Some of them may stay, if a large batch contains them and later ones.
     public func release(through index: LogIndex) {
-        while let first = batches.first, first.last <= index {
-            if looseBatches == batches.count {
-                looseBatches -= 1
-                looseBytes -= first.bytes.readableBytes
-            }
-            drop(batches.removeFirst())
+        guard index > base, !isEmpty else { return }
+        guard index < lastIndex else { return reset(after: lastIndex) }
+        while let first = closed.first, first.last <= index {
+            drop(closed.removeFirst())
             base = first.last
         }
-        // Frees the memory of the queue, which a burst may have made large.
-        if batches.isEmpty { batches = [] }
-    }
-
-    /// The first index of those last batches up to `last` that fit into a number of bytes together.
-    package func start(ofBytes limit: Int, through last: LogIndex) -> LogIndex {
-        var rest = limit
-        for batch in batches.reversed() where batch.first <= last {
-            guard batch.bytes.readableBytes <= rest else { return min(batch.last, last).next }
-            rest -= batch.bytes.readableBytes
-        }
-        return firstIndex
-    }
-
-    /// The size of the batches that end at or before an index.
-    package func byteCount(through last: LogIndex) -> Int {
-        batches.lazy.prefix { $0.last <= last }.reduce(0) { $0 + $1.bytes.readableBytes }
+        let first = closed.first ?? tail
+        guard first.first <= index, first.bytes.readableBytes <= Self.chunkBytes else { return }
+        let rest = shorten(first, to: index.next...first.last)
+        if closed.isEmpty { tail = rest } else { closed[0] = rest }
+        (newest, cursor) = (Position(), Position())
+        base = index
     }
 
     /// Removes all entries. The next one must directly follow `base`.
     public func reset(after base: LogIndex) {
-        batches.removeAll()
+        // A new queue, since a burst may have made the old one large.
+        closed = []
+        tail = Region(first: .zero, count: 0, bytes: ByteBuffer())
+        (newest, cursor) = (Position(), Position())
         marks.removeAll()
         self.base = base
         lastIndex = base
         byteCount = 0
-        looseBatches = 0
-        looseBytes = 0
     }
 
-    private func drop(_ region: Region) {
-        byteCount -= region.bytes.readableBytes
-        if !marks.isEmpty { marks[region.first] = nil }
+    private func drop(_ batch: Region) {
+        byteCount -= batch.bytes.readableBytes
+        if !marks.isEmpty { marks[batch.first] = nil }
     }
 
-    private func prefix(of region: Region, through index: LogIndex) -> Region {
-        let count = index - region.first + 1
-        let length = region.bytes.withUnsafeReadableBytes { EntryRun.byteCount(of: count, in: $0) }
-        return Region(first: region.first, count: count, bytes: region.slice(0, length))
-    }
-
-    /// Merges the small batches at the end into one chunk.
-    private func gather() {
-        defer {
-            looseBatches = 0
-            looseBytes = 0
-        }
-        guard looseBatches > 1 else { return }
-        // Accessed by index: a slice would keep a reference to the deque, and the change below would copy it.
-        let start = batches.count - looseBatches
-        let first = batches[start].first
-        var chunk = ByteBufferAllocator().buffer(capacity: looseBytes)
-        var count = 0
-        for place in start..<batches.count {
-            chunk.writeImmutableBuffer(batches[place].bytes)
-            count += batches[place].count
-        }
-        batches.removeLast(looseBatches)
-        batches.append(Region(first: first, count: count, bytes: chunk))
+    /// Stops counting the entries of a batch outside of a range, and returns the others.
+    private func shorten(_ batch: Region, to range: ClosedRange<LogIndex>) -> Region {
+        var part = part(of: batch, from: range.lowerBound, through: range.upperBound)
+        part.bytes = Self.compact(part.bytes)
+        drop(batch)
+        byteCount += part.bytes.readableBytes
+        return part
     }
 
     /// Copies the bytes if their buffer is much larger than they are, as for a slice of a network buffer.
     private static func compact(_ bytes: ByteBuffer) -> ByteBuffer {
-        guard bytes.storageCapacity > 2 * bytes.readableBytes else { return bytes }
-        var own = ByteBufferAllocator().buffer(capacity: bytes.readableBytes)
+        bytes.storageCapacity > 2 * bytes.readableBytes ? copy(bytes) : bytes
+    }
+
+    private static func copy(_ bytes: ByteBuffer, capacity: Int = 0) -> ByteBuffer {
+        var own = ByteBufferAllocator().buffer(capacity: max(capacity, bytes.readableBytes))
         own.writeImmutableBuffer(bytes)
         return own
     }

@@ -14,8 +14,9 @@ struct SegmentFileWriter: Sendable {
     private let files: AsyncFiles
     private let chunk: AlignedMemory
     private var isOpen = true
-    private var filled = 0
-    private var written = UInt64(SegmentFormat.entriesOffset)
+    /// The first chunk begins with room for the header.
+    private var filled = SegmentFormat.entriesOffset
+    private var written: UInt64 = 0
 
     /// Creates the file.
     ///
@@ -23,7 +24,7 @@ struct SegmentFileWriter: Sendable {
     ///   - entries: the approximate number of entries.
     ///   - chunk: memory that no one else uses until the file is finished or abandoned.
     init(
-        number: UInt64, temporary: String, entries: Int, chunk: AlignedMemory, files: AsyncFiles
+        number: UInt64, temporary: String, entries: Int, chunk: AlignedMemory, isSeldomRead: Bool, files: AsyncFiles
     ) async throws(FileSystemError) {
         self.number = number
         self.temporary = temporary
@@ -31,7 +32,7 @@ struct SegmentFileWriter: Sendable {
         self.chunk = chunk
         index = SegmentIndexBuilder(entries: entries)
         try await files.removeIfThere(temporary)
-        file = try await files.open(temporary, [.write, .createNew])
+        file = try await files.open(temporary, [.write, .createNew, isSeldomRead ? .uncached : []])
     }
 
     /// Appends `count` bytes of a buffer from `offset` on, counted from its reader index.
@@ -51,10 +52,17 @@ struct SegmentFileWriter: Sendable {
 
     private mutating func flush() async throws(FileSystemError) {
         guard filled > 0 else { return }
+        if written == 0 { clearHeaderBlock() }
         try await files.perform(.write(file, at: written, count: filled, from: chunk))
         try await files.writeOut(file, at: written, count: filled)
         written += UInt64(filled)
         filled = 0
+    }
+
+    @discardableResult
+    private func clearHeaderBlock() -> UnsafeMutableRawPointer {
+        chunk.base.initializeMemory(as: UInt8.self, repeating: 0, count: SegmentFormat.entriesOffset)
+        return chunk.base
     }
 
     /// Writes the index and the header, and makes the file durable. It keeps its temporary name.
@@ -70,11 +78,10 @@ struct SegmentFileWriter: Sendable {
         try await put(tail, from: 0, count: tail.readableBytes)
         let copy = ByteBuffer(bytes: Self.encoded(header))
         try await put(copy, from: 0, count: copy.readableBytes)
-        try await flush()
-        let block = UnsafeMutableRawBufferPointer(start: chunk.base, count: SegmentFormat.entriesOffset)
-        block.initializeMemory(as: UInt8.self, repeating: 0)
-        header.store(to: chunk.base)
-        try await files.perform(.write(file, at: 0, count: SegmentFormat.entriesOffset, from: chunk))
+        // A file that fits into the chunk is written at once.
+        if written > 0 { try await flush() }
+        header.store(to: clearHeaderBlock())
+        try await files.perform(.write(file, at: 0, count: max(filled, SegmentFormat.entriesOffset), from: chunk))
         try await files.perform(.syncAll(file))
         isOpen = false
         try await files.perform(.close(file))

@@ -92,7 +92,7 @@ struct SegmentIndex: Sendable {
         last = header.last
         lastTime = tail.little(UInt64.self, at: 16)
         let recordsEnd = Self.headBytes + count * Self.recordBytes
-        records = Array(tail[Self.headBytes..<recordsEnd])
+        records = Array(UnsafeRawBufferPointer(rebasing: tail[Self.headBytes..<recordsEnd]))
         let rest = UnsafeRawBufferPointer(rebasing: tail[recordsEnd..<tail.count - Self.checksumBytes])
         guard let runs = Self.readRuns(rest, count: tail.little(UInt32.self, at: 4)) else { return nil }
         termRuns = runs

@@ -1,12 +1,12 @@
 import FlotillaWire
 
-/// What is remembered of a verified segment without the records of its index: about a two-hundredth of these.
+/// What is remembered of a verified segment without the records of its index: about a hundredth of these.
 ///
 /// It divides the records into blocks, and has the first index and a checksum of each. So a reader finds, reads and
 /// verifies the few records that it needs.
 struct SegmentOutline: Sendable {
     /// How many records a block has. It also has the first of the next block, which says where its last entry ends.
-    private static let blockRecords = 128
+    private static let blockRecords = 64
 
     let path: String
     let header: SegmentHeader
@@ -44,7 +44,8 @@ struct SegmentOutline: Sendable {
         defer { giveBack(memory) }
         // The caller then verifies the whole file, which reports an error that lasts.
         guard (try? await files.read(file, at: start, count: count, into: memory)) == count else { return nil }
-        let part = bare.part(from: positions.lowerBound, records: Array(memory.bytes[..<count]))
+        let part = bare.part(
+            from: positions.lowerBound, records: Array(UnsafeRawBufferPointer(rebasing: memory.bytes[..<count])))
         let isIntact = blocks.allSatisfy {
             part.checksum(of: Self.positions(in: $0...$0, count: bare.count)) == checksums[$0]
         }
@@ -54,6 +55,10 @@ struct SegmentOutline: Sendable {
     /// The last block that begins at or before an entry; the first if there is none.
     private func block(of index: LogIndex) -> Int {
         var (low, high) = (0, firstIndexes.count - 1)
+        // Most segments have no gaps. Their blocks need no search, which would wait for memory in each step.
+        if header.last - header.first == bare.count - 1 {
+            return (min(max(index, header.first), header.last) - header.first) / Self.blockRecords
+        }
         while low < high {
             let middle = (low + high + 1) / 2
             if firstIndexes[middle] <= index { low = middle } else { high = middle - 1 }

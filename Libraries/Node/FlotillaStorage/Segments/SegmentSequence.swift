@@ -12,6 +12,8 @@ package struct SegmentSequence: Sendable {
     var hiding = Segment.Hiding.nothing
     /// Segments that the same job has finished before. They are deleted too if this sequence fails.
     var earlier: [UInt64] = []
+    /// Whether the segments need not stay in the page cache.
+    var isSeldomRead = false
     private let files: SegmentFiles
     private let limits: SegmentLimits
     private let salt: UInt64
@@ -22,7 +24,7 @@ package struct SegmentSequence: Sendable {
     private var last = LogIndex.zero
     private var isOver = false
 
-    /// The maximum size of the buffer for writing.
+    /// The usual size of the buffer for writing.
     static let chunkBytes = AsyncFiles.burstBytes
 
     init(
@@ -35,7 +37,7 @@ package struct SegmentSequence: Sendable {
         self.limits = limits
         self.salt = salt
         nextNumber = number
-        chunk = AlignedMemory(capacity: min(Self.chunkBytes, chunkBytes))
+        chunk = AlignedMemory(capacity: chunkBytes)
     }
 
     /// The number of entries added so far.
@@ -166,7 +168,7 @@ extension SegmentSequence {
         do throws(FileSystemError) {
             current = try await SegmentFileWriter(
                 number: nextNumber, temporary: files.temporaryPath(nextNumber), entries: entries, chunk: chunk,
-                files: files.files)
+                isSeldomRead: isSeldomRead, files: files.files)
             nextNumber += 1
         } catch { throw StorageError(error) }
     }

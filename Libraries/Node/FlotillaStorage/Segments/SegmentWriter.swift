@@ -5,6 +5,8 @@ import NIOCore
 package struct SegmentWriter: Sendable {
     private let files: SegmentFiles
     private let limits: SegmentLimits
+    /// Whether dense segments need not stay in the page cache.
+    var isSeldomRead = false
 
     /// A writer with limits that were validated.
     package init(_ files: SegmentFiles, limits: SegmentLimits = SegmentLimits()) {
@@ -27,12 +29,15 @@ package struct SegmentWriter: Sendable {
     package func write(
         _ regions: [MemoryTable.Region], from number: UInt64, salt: UInt64, behind earlier: [UInt64] = []
     ) async throws(StorageError) -> [Segment] {
-        // Most servers are small, so allocate no more memory than needed.
+        // Most servers are small, so allocate no more memory than needed. Writes that bypass the page cache cost about the
+        // same whatever their length, so they are longer.
         let need = regions.reduce(0) { $0 + $1.bytes.readableBytes + $1.count * SegmentIndex.recordBytes }
         var sequence = SegmentSequence(
             files, kind: .flushed, limits: limits, from: number, salt: salt,
-            chunkBytes: need + SegmentFormat.entriesOffset)
+            chunkBytes: min(need + 2 * SegmentFormat.entriesOffset, SegmentSequence.chunkBytes * (isSeldomRead ? 8 : 1))
+        )
         sequence.earlier = earlier
+        sequence.isSeldomRead = isSeldomRead
         for region in regions { try await sequence.append(region.bytes) }
         return try await sequence.finish()
     }

@@ -92,6 +92,8 @@ package struct FlushOrder: Sendable {
     /// The number of the first segment, and a random salt.
     package var number: UInt64
     package var salt: UInt64
+    /// Whether the segments of `regions` need not stay in the page cache.
+    package var isSeldomRead = false
 
     package init(_ regions: [MemoryTable.Region], number: UInt64, salt: UInt64) {
         self.regions = regions

@@ -131,8 +131,12 @@ package final class StorageWorker: Sendable {
     /// The segment files of a server. Creates its directory durably if necessary.
     func directory(of uid: ServerUID) async throws(StorageError) -> SegmentFiles {
         let path = SegmentFormat.directory(of: uid, in: servers)
-        if !made.withLock({ $0.contains(uid) }) {
-            try await asStorageError { () async throws(FileSystemError) in try await files.durablyMakeDirectory(path) }
+        let (isMade, isFirst) = made.withLock { ($0.contains(uid), $0.isEmpty) }
+        if !isMade {
+            try await asStorageError { () async throws(FileSystemError) in
+                // Finding out whether the directory of all servers exists takes long if there are many.
+                try await isFirst ? files.durablyMakeDirectory(path) : files.durablyMakeLastDirectory(of: path)
+            }
             made.withLock { _ = $0.insert(uid) }
         }
         return SegmentFiles(directory: path, uid: uid, files: files)
@@ -144,7 +148,8 @@ package final class StorageWorker: Sendable {
         _ order: FlushOrder, of uid: ServerUID, _ limits: SegmentLimits
     ) async throws(StorageError) -> StorageOutcome.Value {
         let directory = try await directory(of: uid)
-        let writer = SegmentWriter(directory, limits: limits)
+        var writer = SegmentWriter(directory, limits: limits)
+        writer.isSeldomRead = order.isSeldomRead
         guard let snapshot = order.snapshot, !order.thinned.isEmpty else {
             return .flushed(try await writer.write(order.regions, from: order.number, salt: order.salt))
         }

@@ -1,0 +1,105 @@
+import FlotillaWire
+
+/// A dictionary with servers as keys, for look-ups that each command needs. Its hash is much cheaper than that of
+/// `Dictionary`, and it can fetch an element into the processor's cache ahead of time.
+///
+/// It uses open addressing with linear probing, and is at most half full. Its order differs from process to process.
+struct ServerMap<Value> {
+    /// Their number is a power of two. A value is at the position of its key.
+    private var keys: [ServerUID?]
+    private var slots: [Value?]
+    /// The number of servers.
+    private(set) var count = 0
+    /// Keeps others from choosing identities that collide.
+    private let seed = UInt64(truncatingIfNeeded: Hasher().finalize())
+
+    /// An empty map with room for a number of servers.
+    init(capacity: Int = 0) {
+        var length = 2
+        while length < 2 * capacity { length *= 2 }
+        keys = Array(repeating: nil, count: length)
+        slots = Array(repeating: nil, count: length)
+    }
+
+    /// All values, in no particular order.
+    var values: [Value] { slots.compactMap { $0 } }
+
+    func contains(_ uid: ServerUID) -> Bool { keys[position(of: uid)] != nil }
+
+    subscript(uid: ServerUID) -> Value? {
+        @inline(__always) get { slots[position(of: uid)] }
+        set {
+            let place = position(of: uid)
+            guard let newValue else { return remove(at: place) }
+            slots[place] = newValue
+            guard keys[place] == nil else { return }
+            keys[place] = uid
+            count += 1
+            if 2 * count > keys.count { grow() }
+        }
+    }
+
+    /// Changes the value of a server in place.
+    ///
+    /// - Returns: `false` if the map does not have the server.
+    @discardableResult
+    mutating func update(_ uid: ServerUID, _ change: (inout Value) -> Void) -> Bool {
+        let place = position(of: uid)
+        guard keys[place] != nil else { return false }
+        // A key has a value.
+        change(&slots[place]!)
+        return true
+    }
+
+    /// Fetches the place of a server into the processor's cache, without waiting for it.
+    @inline(__always)
+    func prefetch(_ uid: ServerUID) {
+        let place = home(of: uid)
+        keys.withUnsafeBufferPointer { MemoryRange($0.baseAddress.map { $0 + place }, bytes: 24).prefetch() }
+        slots.withUnsafeBufferPointer {
+            MemoryRange($0.baseAddress.map { $0 + place }, bytes: MemoryLayout<Value?>.size).prefetch()
+        }
+    }
+
+    /// Where the search for a server begins.
+    @inline(__always)
+    private func home(of uid: ServerUID) -> Int {
+        var hash = (uid.high ^ seed) &* 0x9e37_79b9_7f4a_7c15
+        hash = (hash ^ hash >> 32 ^ uid.low) &* 0xbf58_476d_1ce4_e5b9
+        return Int(truncatingIfNeeded: hash >> 32) & (keys.count &- 1)
+    }
+
+    /// The position of a server, or the free one at which it belongs.
+    @inline(__always)
+    private func position(of uid: ServerUID) -> Int {
+        var place = home(of: uid)
+        while let key = keys[place], key.low != uid.low || key.high != uid.high {
+            place = (place &+ 1) & (keys.count &- 1)
+        }
+        return place
+    }
+
+    private mutating func grow() {
+        var larger = ServerMap(capacity: count)
+        for case (let key?, let value) in zip(keys, slots) { larger[key] = value }
+        (keys, slots) = (larger.keys, larger.slots)
+    }
+
+    /// Frees a position, and moves up the elements after it whose search would end at the gap.
+    private mutating func remove(at place: Int) {
+        guard keys[place] != nil else { return }
+        count -= 1
+        let mask = keys.count - 1
+        var (gap, next) = (place, (place + 1) & mask)
+        while let key = keys[next] {
+            if (next - home(of: key)) & mask >= (next - gap) & mask {
+                (keys[gap], slots[gap]) = (key, slots[next])
+                gap = next
+            }
+            next = (next + 1) & mask
+        }
+        (keys[gap], slots[gap]) = (nil, nil)
+    }
+}
+
+extension ServerMap: Sendable where Value: Sendable {}
