@@ -97,6 +97,16 @@ struct BenchTests {
         #expect(await flotilla("bench", "--clusters", "9", "--in-flight", "8").exitCode == 2)
     }
 
+    @Test("Keys that are said to exist are not put first", arguments: [false, true])
+    func keysExist(_ exist: Bool) async throws {
+        try await withNode { endpoint, node in
+            let flags = ["--mix", "get", "--seconds", "0.2", "--warm-up", "0", "--keys", "1", "--endpoints", endpoint]
+            _ = await flotilla(["bench"] + flags + (exist ? ["--keys-exist"] : []))
+            #expect(node.received.contains { if case .queries = $0 { true } else { false } })
+            #expect(node.received.contains { if case .commands = $0 { true } else { false } } == !exist)
+        }
+    }
+
     @Test("Puts and reads come in turn, also where only one is open at a time")
     func inTurn() async throws {
         try await withNode { endpoint, node in

@@ -39,4 +39,17 @@ struct PlacementTests {
         for name in names.prefix(50) { _ = placement.place(name, size: 1) }
         #expect(nodes.map { placement.counts?[$0] } == [10, 10, 10, 10, 10, 10])
     }
+
+    @Test func `with the host as their zone, no cluster has two members on a host, also after a move`() throws {
+        let nodes = try (0..<12).map { try NodeName("host\($0 / 4)-\($0 % 4)") }
+        let hosts = Dictionary(uniqueKeysWithValues: nodes.map { ($0, String($0.description.prefix(5))) })
+        var placement = Placement(on: nodes, zones: hosts, counts: [:])
+        for name in names {
+            let placed = placement.place(name, size: 3)
+            #expect(Set(placed.map { hosts[$0] }).count == 3)
+            var choice = placement
+            #expect(choice.place(name, besides: placed, insteadOf: placed[0]).flatMap { hosts[$0] } == hosts[placed[0]])
+        }
+        #expect(nodes.allSatisfy { placement.counts?[$0] == 150 })
+    }
 }
