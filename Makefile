@@ -129,7 +129,7 @@ bench-peers: ## the same load on etcd or Ra and on Flotilla in turns, and the ra
 	swift build -c release
 	Benchmarks/scripts/bench-peers $(FLAGS)
 
-bench-check: ## fails when a piece on a command's way takes more instructions or allocations than the thresholds say
+bench-check: ## fails when a piece on a command's way takes more instructions, allocations or cache misses than the thresholds say
 	ops/need-packages $(LIBRARIES) python3 valgrind
 	# With the versions of the other builds.
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi

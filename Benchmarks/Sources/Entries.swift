@@ -18,12 +18,18 @@ struct Commands {
     var session: UInt64?
     private var serial: UInt64 = 0
 
-    init(session: UInt64? = nil) { self.session = session }
+    /// How many commands the client has open.
+    private let inFlight: UInt64
+
+    init(session: UInt64? = nil, inFlight: Int = batchSize) {
+        self.session = session
+        self.inFlight = UInt64(inFlight)
+    }
 
     private mutating func prefix() -> CommandPrefix {
         guard let session else { return CommandPrefix() }
         serial += 1
-        let lowest = serial > UInt64(batchSize) ? serial - UInt64(batchSize) : 1
+        let lowest = serial > inFlight ? serial - inFlight : 1
         return CommandPrefix(
             session: CommandPrefix.Session(id: session, serial: serial, lowestOpenSerial: lowest))
     }

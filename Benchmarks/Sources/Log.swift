@@ -22,7 +22,12 @@ private final class NoFiles: FileSystem {
 }
 
 /// What the write-ahead log does for an entry: it puts the batch together and tells when it is durable.
-let logAppend = Piece(name: "log-append") { count in
+let logPieces = [
+    Piece(name: "log-append") { try appendToLog($0, servers: 1, entriesPerRecord: batchSize) },
+    Piece(name: "log-append-spread") { try appendToLog($0, servers: 1_000, entriesPerRecord: 1) },
+]
+
+private func appendToLog(_ count: Int, servers: Int, entriesPerRecord: Int) throws {
     var settings = WALSettings(directory: "/wal")
     settings.fileBytes = 512 << 20
     settings.maxTotalBytes = 8 << 30
@@ -42,28 +47,32 @@ let logAppend = Piece(name: "log-append") { count in
         for completion in completions.take() { log.complete(completion) }
     }
 
-    let uid = ServerUID(high: 5, low: 1)
-    func append(_ record: WALRecord) {
-        log.append(CollectionOfOne(record))
+    func append(_ records: [WALRecord]) {
+        log.append(records)
         while case let ended = completions.take(), !ended.isEmpty { for one in ended { log.complete(one) } }
     }
     let name = try ClusterName("bench")
-    append(
-        .serverCreated(
-            ServerCreation(
-                uid: uid, clusterID: ClusterID(high: 3, low: 1), clusterName: name,
-                id: ServerID(cluster: name, node: try NodeName("n1")), machine: "kv",
-                machineConfiguration: ByteBuffer(),
-                initial: ClusterConfiguration(members: []), createdAt: 1)))
-    var run = EntryRun()
+    let uids = (1...servers).map { ServerUID(high: 5, low: UInt64($0)) }
+    for uid in uids {
+        let creation = ServerCreation(
+            uid: uid, clusterID: ClusterID(high: 3, low: uid.low), clusterName: name,
+            id: ServerID(cluster: name, node: try NodeName("n1")), machine: "kv", machineConfiguration: ByteBuffer(),
+            initial: ClusterConfiguration(members: []), createdAt: 1)
+        append([.serverCreated(creation)])
+    }
+    var runs = uids.map { _ in EntryRun() }
     for first in stride(from: 0, to: count, by: batchSize) {
-        run.clear()
-        let next = run.last.next
-        let size = min(batchSize, count - first)
-        for _ in 0..<size { run.append(value) }
-        let record = EntriesRecord(
-            uid: uid, epoch: .zero, first: next, count: size, lastTerm: 1, bytes: run.bytes)
-        measured { append(.entries(record)) }
+        let end = min(first + batchSize, count)
+        let records = stride(from: first, to: end, by: entriesPerRecord).map { number in
+            let (place, size) = (number % servers, min(entriesPerRecord, end - number))
+            runs[place].clear()
+            let next = runs[place].last.next
+            for _ in 0..<size { runs[place].append(value) }
+            return WALRecord.entries(
+                EntriesRecord(
+                    uid: uids[place], epoch: .zero, first: next, count: size, lastTerm: 1, bytes: runs[place].bytes))
+        }
+        measured { append(records) }
     }
     check(news.durable >= count / batchSize, "\(news.durable) batches are durable")
 }

@@ -32,20 +32,21 @@ private func process(
     }
 }
 
-/// The same with puts that all go to different clusters, so that nothing is shared by those of a turn.
+/// The same with puts that go to a thousand clusters in turn, each with four keys. So those of a turn share nothing, and
+/// the state of a cluster has left the processor's cache before its next command.
 private func spread(_ count: Int) {
     let group = must { try NodeGroup(3) }
-    var clusters = (1...batchSize).map { number in
+    var clusters = (1...1_000).map { number in
         let server = must { try group.startCluster(number, machine: "kv") }
-        return (server: server, commands: Commands(session: must { try group.openSession(of: server) }))
+        return (server: server, commands: Commands(session: must { try group.openSession(of: server) }, inFlight: 1))
     }
     for first in stride(from: 0, to: count, by: batchSize) {
         let numbers = first..<min(first + batchSize, count)
         var frames = ByteBuffer()
         for number in numbers {
-            let place = number - first
+            let place = number % clusters.count
             writeCommands(number..<number + 1, to: clusters[place].server, into: &frames) {
-                clusters[place].commands.put($0, into: &$1)
+                clusters[place].commands.put($0 / 1_000 % 4, into: &$1)
             }
         }
         let before = group.client.results

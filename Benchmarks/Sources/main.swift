@@ -2,7 +2,7 @@ import Glibc
 
 // pieces NAME COUNT: does one thing so many times, for whoever counts what that takes. Without arguments it names them.
 
-let pieces = entryPieces + framePieces + codecPieces + machinePieces + [coreStep, logAppend] + nodePieces
+let pieces = entryPieces + framePieces + codecPieces + machinePieces + [coreStep] + logPieces + nodePieces
 
 let arguments = CommandLine.arguments
 if arguments.count == 1 {

@@ -1,5 +1,5 @@
 """Nodes on this machine, with their data on its disk."""
-import json, os, shutil, subprocess, time
+import contextlib, json, os, shutil, subprocess, time
 from collections.abc import Iterable
 
 from processes import ROOT, Process, Usage, end_with_parent, free_ports, written_bytes
@@ -115,6 +115,15 @@ class Fleet:
     def segment_count(self) -> int:
         """How many segments all nodes have."""
         return sum(file.endswith(".seg") for _, _, files in os.walk(DATA) for file in files)
+
+    def read_segments(self) -> None:
+        """Has the segments of all nodes in the page cache."""
+        for directory, _, files in os.walk(DATA):
+            for name in (name for name in files if name.endswith(".seg")):
+                # A compaction may have removed it.
+                with contextlib.suppress(FileNotFoundError), open(os.path.join(directory, name), "rb") as segment:
+                    while segment.read(1 << 20):
+                        pass
 
     def bench(self, *arguments):
         """What `flotilla bench` reports, with processor seconds of the nodes, and of itself, for a million operations, and
