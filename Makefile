@@ -154,7 +154,7 @@ bench-neighbours: ## measures a cluster beside a slow machine (FLAGS="1000 10": 
 	swift build -c release $(PIECES) --product neighbours
 	.build/pieces/release/neighbours $(FLAGS)
 
-benchmarks: ## measures everything that docs/benchmarks shows, and keeps it there; takes up to an hour
+benchmarks: ## measures everything that docs/benchmarks shows, and keeps it there; takes over an hour
 	ops/need-packages $(LIBRARIES) python3 $(PEERS)
 	swift build -c release
 	# A row that fails is said in the table, and keeps nobody from the comparison.

@@ -129,7 +129,8 @@ class NewMember:
 
 class LargeStore:
     """The processor time that one member takes for a get and for a key of `list`. Its keys were written in scattered
-    order, so each value is somewhere else in its segments. These are in the page cache, and their indexes were verified."""
+    order, so each value is somewhere else in its segments. These are in the page cache, and their indexes were verified.
+    It also tells how long the command `snapshot` takes."""
 
     listed = 200_000
 
@@ -141,7 +142,9 @@ class LargeStore:
             fleet.start_cluster("bench", "kv")
             # The factor has no divisor in common with the number of keys, so each key comes once.
             fleet.import_named("bench", (b"bench/%d" % (number * 7_368_787 % self.keys) for number in range(self.keys)))
+            began = time.monotonic()
             fleet.run("snapshot", "bench", "--node", "n1")
+            snapshot_ms = (time.monotonic() - began) * 1000
             fleet.read_segments()
             # The first million numbers are spread over the whole tree, which sorts keys as text.
             gets = fleet.bench("--cluster", "bench", "--mix", "get", "--keys", 1_000_000, "--keys-exist", "--warm-up", 3,
@@ -149,7 +152,7 @@ class LargeStore:
             fleet.read_segments()
             before = cpu_seconds(fleet.nodes["n1"].pid)
             fleet.run("list", "--cluster", "bench", "--limit", self.listed)
-            return {"segments": fleet.segment_count(), "get_us": gets["cpu_s_per_million"],
+            return {"segments": fleet.segment_count(), "snapshot_ms": snapshot_ms, "get_us": gets["cpu_s_per_million"],
                     "list_us": (cpu_seconds(fleet.nodes["n1"].pid) - before) * 1e6 / self.listed}
 
 

@@ -1,5 +1,5 @@
 """The rows that are loads: as many operations as can be, with so many of them open at a time."""
-import contextlib, os, signal, threading, time
+import argparse, contextlib, os, signal, threading, time
 from dataclasses import dataclass
 
 from fleet import Fleet
@@ -25,14 +25,16 @@ class Load:
     def in_flight(self):
         return int(self.name.rsplit("/", 1)[1])
 
+    def seconds(self, options: argparse.Namespace) -> float:
+        return max(options.seconds, self.least_seconds)
+
     def run(self, options, tls=False):
-        seconds = max(options.seconds, self.least_seconds)
         machine = "counter" if self.mix == "command" else "kv"
         with Fleet(self.prepared or prepared(self.in_flight), tls=tls) as fleet:
             fleet.start_cluster("bench", machine, self.clusters or None)
             fleet.await_files()
             with (self.beside or no_disturbance)(fleet) as notes:
-                report = fleet.bench(*self.arguments(seconds))
+                report = fleet.bench(*self.arguments(self.seconds(options)))
             return report | notes | {"segments": fleet.segment_count()}
 
     def arguments(self, seconds):
@@ -41,6 +43,11 @@ class Load:
         if self.consistency != "consistent":
             arguments += ["--consistency", self.consistency]
         return arguments + (["--clusters", self.clusters] if self.clusters else [])
+
+
+def spread_over(clusters: int, in_flight: int) -> Load:
+    """Puts over many clusters. It takes a minute, because small servers write no segment until several log files are full."""
+    return Load("clusters-%d/%d" % (clusters, in_flight), clusters=clusters, prepared=4, least_seconds=60)
 
 
 def prepared(in_flight):
@@ -101,10 +108,9 @@ LOADS = [
     *(Load("get-leader/%d" % number, mix="get", consistency="leader") for number in [64, 1000]),
     *(Load("get-local/%d" % number, mix="get", consistency="local") for number in [64, 1000]),
     *(Load("mixed/%d" % number, mix="mixed") for number in [64, 1000]),
-    # Small servers write their first segments only after several files of the log are full.
-    Load("clusters-100/1000", clusters=100, prepared=4, least_seconds=60),
-    Load("clusters-1000/1000", clusters=1000, prepared=4, least_seconds=60),
-    Load("clusters-1000/5000", clusters=1000, prepared=4, least_seconds=60),
+    spread_over(100, 1000),
+    spread_over(1000, 1000),
+    spread_over(1000, 5000),
     Load("clusters-10000/10000", clusters=10_000),
     # The node counts as down after three seconds: both what is before and what is after belong to it.
     *(Load("slow-follower/%d" % number, beside=one_follower_stopped, least_seconds=6) for number in [64, 1000]),

@@ -39,8 +39,8 @@ def versions(*more):
     return found | {command[0]: first_line(*command) for command in more}
 
 
-def save(name, arguments, report, lines):
-    """Keeps a report where others find it: all of it as JSON, and the table as it was printed."""
+def save(name, arguments, report, lines, chart=None):
+    """Keeps a report where others find it: all of it as JSON, the table as it was printed, and a chart if there is one."""
     directory = os.path.join(ROOT, "docs/benchmarks")
     os.makedirs(directory, exist_ok=True)
     path = os.path.join(directory, name)
@@ -52,7 +52,10 @@ def save(name, arguments, report, lines):
         for key, value in (report["machine"] | report["versions"]).items():
             file.write("# %s: %s\n" % (key, value))
         file.write("\n".join([""] + lines) + "\n")
-    print("kept in %s.json and .txt" % os.path.relpath(path, ROOT))
+    if chart:
+        with open(path + ".svg", "w") as file:
+            file.write(chart)
+    print("kept in %s.*" % os.path.relpath(path, ROOT))
 
 
 def begin(directory, *programs):
