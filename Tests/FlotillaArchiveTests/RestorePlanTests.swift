@@ -69,10 +69,12 @@ import Testing
         try shelf.cover(50, until: 60)
         try shelf.add(50)
         #expect(refusal(30_500).contains("entries after 25 up to 50 of kv are not in the archive, and some may be"))
+        #expect(refusal(30_500).contains("So far the archive covers kv until 1970-01-01T00:00:25.000Z"))
         #expect(refusal(24_500) == "", "what is missing is later")
         #expect(refusal(50_500).hasSuffix("entries after 25 up to 50 of kv are not in the archive"))
         try shelf.addLog(40...45)
         #expect(refusal(25_500).contains("entries after 25 up to 40"))
+        #expect(!refusal(25_500).contains("So far"), "the log goes on after the gap")
         #expect(refusal(41_500).contains("entries after 25 up to 40"))
     }
 

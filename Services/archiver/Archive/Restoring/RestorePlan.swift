@@ -96,7 +96,8 @@ struct RestorePlan {
         var reach = LastReachableEntry(index: snapshot.logIndex, term: snapshot.term, time: snapshot.time)
         var last: Int64 { reach.index }
         var wanted: [ArchivedLog] = []
-        for log in try database.logs(of: snapshot.clusterID, after: snapshot) {
+        let logs = try database.logs(of: snapshot.clusterID, after: snapshot)
+        for log in logs {
             guard target.wants(log) else { break }
             guard log.firstIndex > 0, log.lastIndex >= log.firstIndex, log.firstIndex - 1 <= last else {
                 throw missing(last, log.firstIndex)
@@ -112,15 +113,21 @@ struct RestorePlan {
             // Nothing is missing if a later entry is there, or if the cluster is known to have had no further entry.
             let covered = reach.coveredTime(by: try database.coverage(of: snapshot.clusterID)) ?? .min
             guard reach.time <= Int64(clamping: moment), covered < Int64(clamping: moment) else { break }
+            let coverage =
+                "the archive covers \(snapshot.cluster) until \(TimestampFormat.text(max(reach.time, covered)))"
             guard let next = try database.next(after: reach, of: snapshot.clusterID) else {
                 if moment >= Limits.entryTime { break }
                 throw ArchiveError(
                     .notFound,
-                    "the archive covers \(snapshot.cluster) until \(TimestampFormat.text(max(reach.time, covered))), and later entries "
-                        + "may be missing. It ends with entry \(last); to restore that, use --to-index latest")
+                    "\(coverage), and later entries may be missing. "
+                        + "It ends with entry \(last); to restore that, use --to-index latest")
             }
             if next.time <= Int64(clamping: moment) { throw missing(last, next.index) }
-            if next.index &- last > 1 { throw missing(last, next.index, ", and some may be of that moment or before") }
+            guard next.index &- last > 1 else { break }
+            // A snapshot can be archived before the log that leads to it. Only a log that goes on later shows a gap.
+            let hasGap = logs.contains { $0.firstIndex > last }
+            let outlook = hasGap ? "" : ". So far \(coverage), and a running archiver may still add them"
+            throw missing(last, next.index, ", and some may be of that moment or before\(outlook)")
         }
         return wanted
     }
