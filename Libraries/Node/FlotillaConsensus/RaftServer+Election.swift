@@ -81,6 +81,7 @@ extension RaftServer {
     // MARK: The gate
 
     /// Whether this server has won its pre-vote, and waits for `passGate`.
+    @inline(__always)
     package var isAtGate: Bool { isGated && role == .preCandidate && hasWon }
 
     /// The members that have granted the current pre-vote.

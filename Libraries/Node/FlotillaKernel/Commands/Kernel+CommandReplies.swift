@@ -7,7 +7,7 @@ import NIOCore
 /// Sends the machines' replies to the clients that wait for them.
 extension Kernel {
     /// Answers the clients of the entries from `first` on. Consecutive replies on one connection share a frame.
-    func reply(_ replies: Replies, from first: LogIndex, for server: HostedServer) {
+    func reply(_ replies: borrowing Replies, from first: LogIndex, for server: HostedServer) {
         var offset = 0
         let count = replies.ends.count
         var refused = replies.refused[...]
@@ -115,7 +115,8 @@ extension Kernel {
     }
 
     private func writeResult(
-        _ replies: Replies, at offset: Int, index: LogIndex, correlation: UInt64, into buffer: inout ByteBuffer
+        _ replies: borrowing Replies, at offset: Int, index: LogIndex, correlation: UInt64,
+        into buffer: inout ByteBuffer
     ) {
         let length = replies.length(at: offset)
         let start = replies.ends[offset] - length

@@ -114,7 +114,7 @@ extension Kernel {
     }
 
     @inline(__always)
-    func accept(_ received: ReceivedEntries, skipping skip: Int, for server: HostedServer) {
+    func accept(_ received: borrowing ReceivedEntries, skipping skip: Int, for server: HostedServer) {
         guard skip < received.count else { return }
         let bytes = received.bytes(skipping: skip)
         let (first, count) = (received.first + skip, received.count - skip)

@@ -3,17 +3,17 @@ import FlotillaWire
 import NIOCore
 
 /// The entries of an AppendEntries message, verified: every checksum is right, and no index is missing.
-struct ReceivedEntries {
+struct ReceivedEntries: ~Copyable {
     private let buffer: ByteBuffer
     let first: LogIndex
     let count: Int
     /// Where each term begins.
-    private(set) var terms: [TermRun] = []
-    private(set) var configurations: [(index: LogIndex, configuration: ClusterConfiguration)] = []
+    let terms: [TermRun]
+    let configurations: [(index: LogIndex, configuration: ClusterConfiguration)]
     /// The first entry that ends the cluster.
-    private(set) var endIndex: LogIndex?
+    let endIndex: LogIndex?
     /// The leader's time in the last entry, in nanoseconds since 1970.
-    private(set) var lastTime: UInt64 = 0
+    let lastTime: UInt64
 
     /// The term of the last entry; zero if there is none.
     var lastTerm: Term { terms.last?.term ?? .zero }
@@ -30,8 +30,6 @@ struct ReceivedEntries {
     init(_ buffer: ByteBuffer, following append: AppendEntries, reusing runs: inout [TermRun]) throws(WireError) {
         // For a single run, this is several times faster than `removeAll`.
         while !runs.isEmpty { runs.removeLast() }
-        first = append.previousIndex.next
-        count = append.count
         var position = 0
         var configurationBodies: [(LogIndex, Range<Int>)] = []
         var time: UInt64 = 0
@@ -71,10 +69,7 @@ struct ReceivedEntries {
         guard let entries = buffer.getSlice(at: buffer.readerIndex, length: position) else {
             throw WireError(.truncated, "\(position) bytes of entries expected")
         }
-        self.buffer = entries
-        terms = runs
-        lastTime = time
-        endIndex = end
+        var configurations: [(index: LogIndex, configuration: ClusterConfiguration)] = []
         for (index, range) in configurationBodies {
             guard let body = entries.getSlice(at: entries.readerIndex + range.lowerBound, length: range.count) else {
                 throw WireError(.truncated, "configuration at \(index)")
@@ -82,6 +77,13 @@ struct ReceivedEntries {
             var reader = WireReader(body)
             configurations.append((index, try ClusterConfiguration(whole: &reader)))
         }
+        self.buffer = entries
+        self.configurations = configurations
+        first = append.previousIndex.next
+        count = append.count
+        terms = runs
+        lastTime = time
+        endIndex = end
     }
 
     /// The encoded entries after the first `skip`.

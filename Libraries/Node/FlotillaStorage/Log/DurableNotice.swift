@@ -57,7 +57,7 @@ struct NoticeCollector {
             notices = []
             notices.reserveCapacity(count)
             if !places.isEmpty { places.removeAll(keepingCapacity: true) }
-            if placesOfEntries.count > 0 { placesOfEntries = ServerMap(capacity: placesOfEntries.count) }
+            if placesOfEntries.count > 0 { placesOfEntries.removeAll() }
         }
         return notices
     }
@@ -65,10 +65,9 @@ struct NoticeCollector {
     mutating func add(_ record: EntriesRecord) {
         let notice = DurableNotice.entries(
             record.uid, epoch: record.epoch, through: record.last, term: record.lastTerm)
-        if let place = placesOfEntries[record.uid] {
+        if let place = placesOfEntries.add(notices.count, ifNew: record.uid) {
             notices[place] = notice
         } else {
-            placesOfEntries[record.uid] = notices.count
             notices.append(notice)
         }
     }

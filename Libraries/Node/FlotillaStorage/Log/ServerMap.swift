@@ -32,11 +32,27 @@ struct ServerMap<Value> {
             let place = position(of: uid)
             guard let newValue else { return remove(at: place) }
             slots[place] = newValue
-            guard keys[place] == nil else { return }
-            keys[place] = uid
-            count += 1
-            if 2 * count > keys.count { grow() }
+            if keys[place] == nil { occupy(place, by: uid) }
         }
+    }
+
+    /// Adds a server with a value, unless the map has that server.
+    ///
+    /// - Returns: the value that it had; `nil` if it is new.
+    @inline(__always)
+    mutating func add(_ value: Value, ifNew uid: ServerUID) -> Value? {
+        let place = position(of: uid)
+        guard keys[place] == nil else { return slots[place] }
+        slots[place] = value
+        occupy(place, by: uid)
+        return nil
+    }
+
+    /// Removes all servers, and keeps room for about as many.
+    mutating func removeAll() {
+        guard keys.count <= 16 * count else { return self = ServerMap(capacity: count) }
+        for place in keys.indices { (keys[place], slots[place]) = (nil, nil) }
+        count = 0
     }
 
     /// Changes the value of a server in place.
@@ -77,6 +93,13 @@ struct ServerMap<Value> {
             place = (place &+ 1) & (keys.count &- 1)
         }
         return place
+    }
+
+    @inline(__always)
+    private mutating func occupy(_ place: Int, by uid: ServerUID) {
+        keys[place] = uid
+        count += 1
+        if 2 * count > keys.count { grow() }
     }
 
     private mutating func grow() {

@@ -52,5 +52,5 @@ struct WALFileTally {
         shares[server]?.last = index.previous
     }
 
-    mutating func removeAll() { shares = ServerMap(capacity: shares.count) }
+    mutating func removeAll() { shares.removeAll() }
 }

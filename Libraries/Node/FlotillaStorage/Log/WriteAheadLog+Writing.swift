@@ -53,15 +53,14 @@ extension WriteAheadLog {
         takeCheckpoint(space: space)
         guard checkpoint.isEmpty else { return }
         while let next = queue.popFirst() {
-            let isLast = next.isLast
-            switch next.record {
-            case .entries(let entries):
-                guard add(entries, limit: limit(space)) else {
-                    return queue.prepend(Queued(record: .entries(entries), isLast: isLast))
-                }
-            case let other: guard add(other, limit: limit(space)) else { return queue.prepend(Queued(record: other)) }
+            switch consume next {
+            case .entries(let entries, let isLast):
+                guard add(entries, limit: limit(space)) else { return queue.prepend(.entries(entries, isLast: isLast)) }
+                if isLast { taken += 1 }
+            case .other(let record):
+                guard add(record, limit: limit(space)) else { return queue.prepend(.other(record)) }
+                taken += 1
             }
-            if isLast { taken += 1 }
         }
     }
 

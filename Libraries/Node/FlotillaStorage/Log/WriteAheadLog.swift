@@ -56,11 +56,19 @@ public final class WriteAheadLog {
         var nanoseconds: UInt64 = 0
     }
 
-    /// A queued record, or a part of an entries record that is too long for one batch.
-    struct Queued {
-        var record: WALRecord
-        /// Whether this is the last part of the record that was appended.
-        var isLast = true
+    /// A record in the queue.
+    enum Queued {
+        /// Entries, or a part of them if they are too long for one batch. `isLast` tells the last part.
+        case entries(EntriesRecord, isLast: Bool)
+        /// Other records are rare. They are boxed, so that an element of the queue is cheap to move.
+        indirect case other(WALRecord)
+
+        var record: WALRecord {
+            switch self {
+            case .entries(let entries, _): .entries(entries)
+            case .other(let record): record
+            }
+        }
     }
 
     let settings: WALSettings
@@ -152,7 +160,9 @@ public final class WriteAheadLog {
     @_specialize(exported:false,where Records == [WALRecord])
     public func append<Records: Sequence<WALRecord>>(_ records: Records) {
         guard failure == nil, !stopping else { return }
-        for record in records { enqueue(record) }
+        for record in records {
+            if case .entries(let entries) = record { enqueue(entries) } else { queue.append(.other(record)) }
+        }
         pump()
     }
 
@@ -203,21 +213,16 @@ public final class WriteAheadLog {
     }
 
     @inline(__always)
-    private func enqueue(_ record: consuming WALRecord) {
-        let entries: EntriesRecord
-        switch consume record {
-        case .entries(let record): entries = record
-        case let other: return queue.append(Queued(record: other))
-        }
+    private func enqueue(_ entries: EntriesRecord) {
         status.queuedBytes += entries.bytes.readableBytes
         // The batch needs these, and with many servers they are seldom in the cache.
         nodeState.prefetch(entries.uid)
         contents.shares.prefetch(entries.uid)
         guard entries.bytes.readableBytes > settings.batchLimit else {
-            return queue.append(Queued(record: .entries(entries)))
+            return queue.append(.entries(entries, isLast: true))
         }
         for part in entries.split(limit: settings.batchLimit) {
-            queue.append(Queued(record: .entries(part), isLast: part.last == entries.last))
+            queue.append(.entries(part, isLast: part.last == entries.last))
         }
     }
 

@@ -6,7 +6,8 @@ import NIOCore
 struct SnapshotFileWriter {
     private let file: OpenFile
     private let files: AsyncFiles
-    private let memory = AlignedMemory(capacity: AsyncFiles.burstBytes)
+    /// It begins small, since a node may take snapshots of thousands of small states.
+    private var memory = AlignedMemory(capacity: 8 << 10)
     private let seed: UInt32
     private var written: UInt64 = 0
     private var filled = 0
@@ -67,8 +68,15 @@ struct SnapshotFileWriter {
                 memory.store(part, at: filled)
                 filled += part.readableBytes
             }
-            if filled == memory.capacity { try await flush() }
+            guard filled == memory.capacity else { return }
+            if filled < AsyncFiles.burstBytes { enlarge() } else { try await flush() }
         }
+    }
+
+    private mutating func enlarge() {
+        let larger = AlignedMemory(capacity: AsyncFiles.burstBytes)
+        larger.base.copyMemory(from: memory.base, byteCount: filled)
+        memory = larger
     }
 
     private mutating func flush() async throws(StorageError) {
