@@ -10,9 +10,9 @@ import Testing
     private var table = SlotTable()
 
     /// Submits commands of these lengths, with their positions as correlations.
-    private mutating func submit(_ sizes: [Int]) throws -> OutFrame {
+    private mutating func submit(_ sizes: [Int], route: Int = 0) throws -> OutFrame {
         let (accepted, _, _) = queue.submit(
-            count: sizes.count, route: 0, kind: .command, sink: .pipeline(5), deadline: .distantFuture
+            count: sizes.count, route: route, kind: .command, sink: .pipeline(5), deadline: .distantFuture
         ) { number, buffer in
             CommandItem.append(hasSession: true, into: &buffer) { $0.writeRepeatingByte(7, count: sizes[number]) }
             return UInt64(number)
@@ -37,6 +37,23 @@ import Testing
             items.append((correlation, checksum, try reader.slice(Int(length))))
         }
         return items
+    }
+
+    @Test mutating func `a search by routes looks at their open slots only`() throws {
+        let slots = try [2, 1, 0, 2, 1].map { try submit([1], route: $0).slots[0] }
+        _ = table.remove(slots[3])
+        _ = table.remove(slots[4])
+        let reused = try submit([1], route: 0).slots
+        #expect(reused == [slots[4]])
+
+        var lookedAt: [Int] = []
+        let found = table.open(ofRoutes: [1, 2]) { slot in
+            lookedAt.append(slot.route)
+            return true
+        }
+        #expect(found == [slots[0], slots[1]] && lookedAt == [1, 2])
+        #expect(table.open(ofRoutes: [0]) { _ in true } == [slots[2], slots[4]])
+        #expect(table.open(ofRoutes: [0]) { _ in false }.isEmpty)
     }
 
     @Test("A frame has the length, the checksum and the serial of each command")

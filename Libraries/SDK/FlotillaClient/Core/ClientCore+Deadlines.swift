@@ -35,6 +35,7 @@ extension ClientCore {
     private func expireOperations(_ now: NIODeadline) {
         guard earliestDeadline <= now else { return }
         var suspected: [ClusterRoute] = []
+        var seen: Set<ObjectIdentifier> = []
         // Thousands of operations may wait for the same thing.
         var reasons: [ObjectIdentifier: FlotillaError] = [:]
         for number in table.open(where: { $0.deadline <= now }) {
@@ -42,7 +43,7 @@ extension ClientCore {
             let slot = table[number]
             // Another member may answer the next query.
             if slot.isSent, slot.kind == .localQuery { cluster.local = nil }
-            if slot.isSent, !suspected.contains(where: { $0 === cluster }) { suspected.append(cluster) }
+            if slot.isSent, seen.insert(ObjectIdentifier(cluster)).inserted { suspected.append(cluster) }
             finish(
                 number, abandonedBecause: reasonOfExpiry(slot, cluster, &reasons),
                 what: noAnswerText(from: serverAsked(slot)))

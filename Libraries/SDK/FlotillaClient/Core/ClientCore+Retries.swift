@@ -66,16 +66,16 @@ extension ClientCore {
         let connections = Set(
             links.filter { $0.key.address == leader.address || $0.node?.address == leader.address }
                 .compactMap { $0.connection?.number })
-        let stray = table.open { slot in
+        let stray = table.open(ofRoutes: cluster.routeNumbers) { slot in
             guard case .sent(let connection) = slot.state, !connections.contains(connection) else { return false }
-            return slot.kind.isForLeader && slot.isSafeToResend && routes[slot.route]?.route === cluster
+            return slot.kind.isForLeader && slot.isSafeToResend
         }
         resendUncertain(stray)
     }
 
     /// Called when a leader has been silent for too long. Asks the other nodes who leads, if anything waits for it.
     func suspectSilentLeader(of cluster: ClusterRoute, _ now: NIODeadline) {
-        let isWaiting = table.contains { $0.isSent && $0.kind.isForLeader && routes[$0.route]?.route === cluster }
+        let isWaiting = !table.open(ofRoutes: cluster.routeNumbers) { $0.isSent && $0.kind.isForLeader }.isEmpty
         cluster.silentSince = isWaiting ? now : nil
         if isWaiting { suspectLeader(of: cluster) }
     }

@@ -125,9 +125,8 @@ extension ClientCore {
 
     /// The operations that wait to be sent to a cluster.
     func queued(of cluster: ClusterRoute) -> [Int] {
-        table.open { slot in
-            guard case .queued = slot.state else { return false }
-            return routes[slot.route]?.route === cluster
+        table.open(ofRoutes: cluster.routeNumbers) { slot in
+            if case .queued = slot.state { true } else { false }
         }
     }
 

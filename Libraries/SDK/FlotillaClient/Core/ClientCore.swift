@@ -193,6 +193,7 @@ final class ClientCore {
         let route = key.node.map { member(of: key.cluster, on: $0) } ?? cluster(key.cluster)
         let made = (route: route, lane: key.lane % configuration.connectionsPerNode)
         routes[number] = made
+        route.routeNumbers.append(number)
         expectedMachines[number] = key.machine
         return made
     }

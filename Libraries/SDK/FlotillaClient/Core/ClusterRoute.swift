@@ -97,6 +97,8 @@ final class ClusterRoute {
     /// When a leader last answered, or when something was sent to it after a quiet time; `nil` while nothing is open.
     /// Answers to local queries don't count: any member gives them.
     var silentSince: NIODeadline?
+    /// The numbers of the routes by which operations come to this cluster.
+    var routeNumbers: [Int] = []
 
     init(name: ClusterName, node: NodeName? = nil, lanes: Int, backOff: BackOff, refusalBackOff: BackOff) {
         self.name = name

@@ -5,6 +5,9 @@ import NIOCore
 /// dictionary.
 struct SlotTable {
     private(set) var slots: [Slot] = []
+    /// The last route of each slot. A search for the operations of one cluster reads only this: with thousands of
+    /// clusters, there are as many searches after a node is lost.
+    private var routes: [UInt32] = []
     private var free: [Int] = []
     private(set) var openCount = 0
 
@@ -25,6 +28,7 @@ struct SlotTable {
                 }
             }
         }
+        for number in numbers { routes[number] = UInt32(submitted.route) }
         frame.setSlots(numbers)
     }
 
@@ -36,6 +40,7 @@ struct SlotTable {
         while numbers.count < count {
             numbers.append(slots.count)
             slots.append(Slot())
+            routes.append(0)
         }
         return numbers
     }
@@ -108,12 +113,18 @@ struct SlotTable {
         return number
     }
 
-    /// Whether a condition holds for any open slot.
-    func contains(where condition: (Slot) -> Bool) -> Bool {
-        slots.contains { slot in
-            if case .free = slot.state { return false }
-            return condition(slot)
+    /// The numbers of the open slots of some routes for which a condition holds, in ascending order.
+    func open(ofRoutes wanted: [Int], where condition: (Slot) -> Bool) -> [Int] {
+        var found: [Int] = []
+        for route in wanted.lazy.map({ UInt32($0) }) {
+            var rest = routes[...]
+            while let number = rest.firstIndex(of: route) {
+                rest = rest[(number + 1)...]
+                if case .free = slots[number].state { continue }
+                if condition(slots[number]) { found.append(number) }
+            }
         }
+        return found.sorted()
     }
 
     /// The numbers of the open slots for which a condition holds.
