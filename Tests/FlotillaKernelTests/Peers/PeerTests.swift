@@ -33,6 +33,29 @@ import Testing
         #expect(abs(many.count - few.count) <= 12)
     }
 
+    @Test func `a page that came while its node was down is part of its list of clusters`() throws {
+        let fleet = try KernelFleet(3)
+        try fleet.start("c", on: [1, 2, 3])
+        fleet.run(milliseconds: 500)
+        let server = try #require(fleet.server("c", on: 1))
+        let member = try #require(fleet.server("c", on: 2))
+        let peer = try #require(fleet[1].kernel.peersByID[fleet[2].id])
+        let belief = PeerMessage.Leaderships.Cluster(
+            cluster: server.creation.clusterID, server: member.uid, term: member.core.term, leader: member.core.leader)
+        let last = PeerMessage.Leaderships(wantsAnswer: false, isLast: true, clusters: [])
+
+        peer.isUp = false
+        fleet[1].kernel.receive(
+            PeerMessage.Leaderships(wantsAnswer: false, isLast: false, clusters: [belief]), from: peer)
+        peer.isUp = true
+        fleet[1].kernel.receive(last, from: peer)
+        #expect(server.core.isUp(member.uid))
+
+        // This list is whole, and lacks the member.
+        fleet[1].kernel.receive(last, from: peer)
+        #expect(!server.core.isUp(member.uid))
+    }
+
     @Test func `a killed leader is replaced within a tenth of a second`() throws {
         let fleet = try KernelFleet(3)
         try fleet.start("c", on: [1, 2, 3])
@@ -217,6 +240,7 @@ import Testing
         let peer = try #require(kernel.peers.first)
         func lists(after digests: [UInt64]) -> UInt64 {
             let before = peer.counters.leadershipLists
+            fleet.run(milliseconds: 5)
             for digest in digests {
                 kernel.compare(.init(sequence: 1, digest: digest, count: 1, lastBatch: 0), with: peer)
             }
@@ -227,6 +251,22 @@ import Testing
         #expect(lists(after: Array(2...10)) == 0, "clusters elect leaders")
         #expect(lists(after: [11]) == 1)
         #expect(lists(after: [12, peer.digest, 12, peer.digest]) == 0)
+    }
+
+    @Test func `a long list is followed by a pause, and what was asked for meanwhile by one list`() throws {
+        let fleet = try KernelFleet(2)
+        for number in 0..<500 { try fleet.start("c\(number)", on: [1, 2]) }
+        fleet.run(milliseconds: 1_000)
+        let kernel = fleet[1].kernel
+        let peer = try #require(kernel.peers.first)
+        let before = peer.counters.leadershipLists
+        // These pings have waited in a queue.
+        for _ in 0..<20 { kernel.compare(.init(sequence: 1, digest: 1, count: 1, lastBatch: 0), with: peer) }
+        #expect(peer.counters.leadershipLists == before + 1)
+        fleet.run(milliseconds: 90)
+        #expect(peer.counters.leadershipLists == before + 1)
+        fleet.run(milliseconds: 1_000)
+        #expect(peer.counters.leadershipLists == before + 2)
     }
 
     /// A server is told only once that a node is down. If it took a late message from a leader there, it would follow

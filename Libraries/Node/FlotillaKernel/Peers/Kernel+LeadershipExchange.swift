@@ -8,6 +8,9 @@ import FlotillaWire
 extension Kernel {
     /// After so many pings with different digests the lists are exchanged, even if the digests are still changing.
     private static let changingMismatchesMax = 10
+    /// The pause after a list, for each cluster in it. Both nodes need about a hundredth of that for the list. Without
+    /// a pause, long lists would delay the elections that make the digests differ, and so cause more lists.
+    private static let pausePerCluster = Duration.microseconds(200)
 
     /// Compares the digest of a ping with this node's own.
     ///
@@ -23,9 +26,21 @@ extension Kernel {
         peer.differingDigests = (peer.digest, ping.digest)
         let isChanging = last != peer.differingDigests
         if peer.digestMismatches >= (isChanging ? Self.changingMismatchesMax : 2) {
-            peer.digestMismatches = 0
-            sendLeaderships(to: peer, wantsAnswer: true)
+            exchangeLeaderships(with: peer)
         }
+    }
+
+    /// Exchanges the lists with a node, as soon as the pause after the last list has ended.
+    func exchangeLeaderships(with peer: Peer) {
+        peer.needsLeaderships = true
+        exchangeLeadershipsIfDue(with: peer)
+    }
+
+    func exchangeLeadershipsIfDue(with peer: Peer) {
+        guard peer.needsLeaderships, peer.nextLeaderships <= now else { return }
+        peer.needsLeaderships = false
+        peer.digestMismatches = 0
+        sendLeaderships(to: peer, wantsAnswer: true)
     }
 
     /// Sends term and leader of every cluster that this node shares with another. The list includes clusters that are
@@ -33,6 +48,7 @@ extension Kernel {
     func sendLeaderships(to peer: Peer, wantsAnswer: Bool) {
         peer.counters.leadershipLists += 1
         var rest = peer.allSharedServers[...]
+        peer.nextLeaderships = now + Self.pausePerCluster * rest.count
         repeat {
             let page = rest.prefix(Limits.clustersPerPage)
             rest = rest.dropFirst(page.count)
@@ -48,10 +64,13 @@ extension Kernel {
     }
 
     func receive(_ page: PeerMessage.Leaderships, from peer: Peer) {
-        // Nothing is taken from a node that is down. Both sides send their lists again once it is up.
+        // The node may come up or go down between two pages. A list without some of them would show members as missing.
+        peer.listed.formUnion(page.clusters.lazy.map(\.server))
+        let listed = page.isLast ? peer.listed : []
+        if page.isLast { peer.listed.removeAll() }
+        // Nothing else is taken from a node that is down. Both sides send their lists again once it is up.
         guard peer.isUp else { return }
         for belief in page.clusters {
-            peer.listed.insert(belief.server)
             guard let server = servers[belief.cluster] else { continue }
             if hasOtherHistory(belief, than: server) { continue }
             server.noteSender(belief.server, on: peer)
@@ -61,8 +80,6 @@ extension Kernel {
         }
         sendClusterEnds(of: page.clusters.map(\.cluster), to: peer)
         guard page.isLast else { return }
-        let listed = peer.listed
-        peer.listed.removeAll()
         for server in peer.sharedServers.servers
         where !server.members.contains(where: { $0.peer === peer && listed.contains($0.uid) }) {
             memberIsNotListed(of: server, on: peer)
@@ -106,7 +123,7 @@ extension Kernel {
         let wasUp = server.core.isUp(uid)
         step(server, .peerDown(uid))
         guard wasUp, server.members.contains(where: { $0.uid == uid && $0.peer === peer }) else { return }
-        sendLeaderships(to: peer, wantsAnswer: true)
+        exchangeLeaderships(with: peer)
     }
 
     /// Another node should have a member of a cluster, but its list does not name it. Most likely the node has missed

@@ -9,6 +9,7 @@ extension Kernel {
     /// Uses a connection for a node that has none.
     func establish(_ link: Link, of peer: Peer) {
         peer.link = link
+        peer.listed.removeAll()
         peer.isLeaving = false
         peer.wasTried = true
         peer.dialFailures = 0
@@ -108,7 +109,6 @@ extension Kernel {
         peer.isUp = true
         // Its disk is there, whatever an operator has said.
         (peer.missedSince, peer.hasEmptySuccessor) = (nil, false)
-        peer.listed.removeAll()
         peer.digestMismatches = 0
         versionNews += 1
         output.events.append(.peerUp(peer.name, peer.address))
@@ -129,7 +129,6 @@ extension Kernel {
     private func wentDown(_ peer: Peer, reason: String) {
         guard peer.isUp else { return }
         peer.isUp = false
-        peer.listed.removeAll()
         peer.namesakes.removeAll()
         output.events.append(.peerDown(peer.name, reason: reason))
         notifyMonitors(ofNode: peer.name)
@@ -187,6 +186,7 @@ extension Kernel {
                 continue
             }
             if peer.nextPing <= now { sendPing(to: peer, on: link) }
+            exchangeLeadershipsIfDue(with: peer)
         }
     }
 

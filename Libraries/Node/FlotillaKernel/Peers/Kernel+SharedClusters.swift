@@ -144,7 +144,7 @@ extension Kernel {
         for peer in peers where peer.isUp && !peer.excludedServers.isEmpty {
             let due = zip(peer.excludedServers.servers, peer.excludedServers.notes).filter { $0.1 <= now }
             for (server, _) in due { readmit(server, on: peer) }
-            if !due.isEmpty { sendLeaderships(to: peer, wantsAnswer: true) }
+            if !due.isEmpty { exchangeLeaderships(with: peer) }
         }
     }
 }

@@ -114,6 +114,9 @@ final class Peer {
     /// How many pings in a row had another digest, and the digests of the last of them.
     var digestMismatches = 0
     var differingDigests: (own: UInt64, other: UInt64) = (0, 0)
+    /// Whether the lists of clusters are to be exchanged, and the earliest time for that.
+    var needsLeaderships = false
+    var nextLeaderships = Instant(nanoseconds: 0)
     /// The servers in the pages of the other node's list that have come so far. Empty between two lists.
     var listed: Set<ServerUID> = []
 

@@ -300,7 +300,7 @@ extension Kernel {
         server.storage.canSnapshot = true
         if let failure { halt(server, failure, isLocal: true) }
         restoreFromSnapshot(server)
-        for peer in server.sharingPeers where peer.isUp { sendLeaderships(to: peer, wantsAnswer: true) }
+        for peer in server.sharingPeers where peer.isUp { exchangeLeaderships(with: peer) }
         output.events.append(.serverStarted(server.creation.id, server.creation.clusterID))
         markDirty(server)
     }
