@@ -5,9 +5,7 @@ import NIOCore
 /// dictionary.
 struct SlotTable {
     private(set) var slots: [Slot] = []
-    /// The last route of each slot. A search for the operations of one cluster reads only this: with thousands of
-    /// clusters, there are as many searches after a node is lost.
-    private var routes: [UInt32] = []
+    private var byRoute = SlotsByRoute()
     private var free: [Int] = []
     private(set) var openCount = 0
 
@@ -28,7 +26,7 @@ struct SlotTable {
                 }
             }
         }
-        for number in numbers { routes[number] = UInt32(submitted.route) }
+        for number in numbers { byRoute.move(number, to: submitted.route) }
         frame.setSlots(numbers)
     }
 
@@ -40,7 +38,6 @@ struct SlotTable {
         while numbers.count < count {
             numbers.append(slots.count)
             slots.append(Slot())
-            routes.append(0)
         }
         return numbers
     }
@@ -115,23 +112,16 @@ struct SlotTable {
 
     /// The numbers of the open slots of some routes for which a condition holds, in ascending order.
     func open(ofRoutes wanted: [Int], where condition: (Slot) -> Bool) -> [Int] {
-        var found: [Int] = []
-        for route in wanted.lazy.map({ UInt32($0) }) {
-            var rest = routes[...]
-            while let number = rest.firstIndex(of: route) {
-                rest = rest[(number + 1)...]
-                if case .free = slots[number].state { continue }
-                if condition(slots[number]) { found.append(number) }
-            }
-        }
-        return found.sorted()
+        wanted.flatMap(byRoute.slots).filter { isOpen($0, and: condition) }.sorted()
     }
 
     /// The numbers of the open slots for which a condition holds.
     func open(where condition: (Slot) -> Bool) -> [Int] {
-        slots.indices.filter { number in
-            if case .free = slots[number].state { return false }
-            return condition(slots[number])
-        }
+        slots.indices.filter { isOpen($0, and: condition) }
+    }
+
+    private func isOpen(_ number: Int, and condition: (Slot) -> Bool) -> Bool {
+        if case .free = slots[number].state { return false }
+        return condition(slots[number])
     }
 }
