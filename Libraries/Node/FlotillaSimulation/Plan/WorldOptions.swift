@@ -89,6 +89,8 @@ package struct WorldOptions: Equatable, Sendable {
     /// When entries go from memory to segments, and how snapshots are taken.
     package var flushBytes = 8 << 10
     package var logFilesBehind = 2
+    /// Whether all but one of these files are kept only while as many servers write. Servers are flushed in turns then.
+    package var flushesInTurns = false
     package var carryBytes = 512
     package var snapshotBytes = 64 << 10
     /// The intervals, in entries, of the snapshots and checkpoints that state machines ask for.
@@ -145,6 +147,10 @@ package struct WorldOptions: Equatable, Sendable {
         configuration.flushBytes = flushBytes
         configuration.memoryTableBytes = memoryTableBytes
         configuration.logFilesBehind = logFilesBehind
+        if flushesInTurns, logFilesBehind > 1 {
+            configuration.logFilesBehind = 1
+            (configuration.extraLogFiles, configuration.serversPerExtraLogFile) = (logFilesBehind - 1, 1)
+        }
         configuration.carryBytes = carryBytes
         configuration.carriedBytesPerFile = walFileBytes / 8
         configuration.snapshotBytes = snapshotBytes
@@ -318,6 +324,8 @@ extension WorldOptions {
         checkpointInterval = wanted.pick([5, 30, 16_384])
         var reclaiming = Randomness.of("reclaiming", seed: seed)
         reclaimMilliseconds = reclaiming.pick([1_000, 4_000, 60_000])
+        var turns = Randomness.of("flushes in turns", seed: seed)
+        flushesInTurns = turns.chance(perMille: 500)
         var compared = Randomness.of("comparisons", seed: seed)
         haltDiffering = .all
         comparedEntries = compared.pick([16, 64, 256])
@@ -373,7 +381,7 @@ extension WorldOptions: CustomStringConvertible {
             repeated \(network.chaos.repeatPerMille), late \(network.chaos.latePerMille) per mille; \
             sync \(syncMethod.rawValue)\(disk.takesDirect ? "" : ", no direct writes")\
             \(disk.copiesOnWrite ? ", copies on write" : ""), \
-            files of \(walFileBytes >> 10) KiB, \(logFilesBehind) behind, flushed from \(flushBytes) bytes on, written again \
+            files of \(walFileBytes >> 10) KiB, \(logFilesBehind) behind\(flushesInTurns ? " in turns" : ""), flushed from \(flushBytes) bytes on, written again \
             up to \(carryBytes), segments of \(segmentLimits.maxEntries), snapshots each \(snapshotBytes >> 10) KiB or \(snapshotInterval) entries, sent in parts of \(partBytes), \
             checkpoints each \(checkpointInterval) entries, \
             compared each \(comparedEntries) entries, tail \(logTail) and \(logTailBytes) bytes, \(memoryTableBytes >> 10) KiB in memory; \
