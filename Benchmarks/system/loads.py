@@ -111,7 +111,7 @@ LOADS = [
     spread_over(100, 1000),
     spread_over(1000, 1000),
     spread_over(1000, 5000),
-    Load("clusters-10000/10000", clusters=10_000),
+    spread_over(10_000, 10_000),
     # The node counts as down after three seconds: both what is before and what is after belong to it.
     *(Load("slow-follower/%d" % number, beside=one_follower_stopped, least_seconds=6) for number in [64, 1000]),
     *(Load("snapshots/%d" % number, beside=snapshots, prepared=32, least_seconds=12) for number in [64, 1000]),
