@@ -246,6 +246,8 @@ public final class Kernel {
     var isAnyPeerFull = false
     /// Bytes of entries in memory, and of commands that wait with low priority.
     var memoryBytes = 0
+    /// About the most bytes of entries that one server has in memory. It is kept up to date only while memory is short.
+    var largestTableBytes = 0
     /// The bytes of the commands that were last refused for want of memory; 0 once there is room for any.
     var bytesRefusedForMemory = 0
     /// Background jobs that have not ended, by their numbers.

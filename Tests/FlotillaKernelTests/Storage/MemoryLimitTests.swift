@@ -89,6 +89,14 @@ import Testing
         #expect(fleet[1].kernel.memoryBytes <= Self.bound + 100)
     }
 
+    @Test func `clusters that use about as much are refused alike`() throws {
+        let fleet = try fleet()
+        let (servers, client) = (try servers(3, fleet), fleet.client(of: fleet[1]))
+        _ = try fill([servers[0], servers[0], servers[0], servers[1]], client, valueBytes: 1_000)
+        #expect(try fill([servers[1]], client, valueBytes: 1_000) == 0)
+        #expect(try fill([servers[2]], client, valueBytes: 1_000) > 20)
+    }
+
     @Test func `a node that refuses long commands for a while says that it has no room`() throws {
         let fleet = try fleet()
         _ = try fill(try servers(1, fleet), fleet.client(of: fleet[1]), valueBytes: 150_000)

@@ -11,10 +11,11 @@ extension Kernel {
         memoryBytes + bytes > configuration.memoryTableBytes - reservedMemory
     }
 
-    /// How many bytes all servers may have in memory when one of them takes commands. Servers that have more than the
-    /// average are refused first.
+    /// How many bytes all servers may have in memory when one of them takes commands. Only servers that have far less than
+    /// the largest may use the reserve. If all below the average could, they would take whatever flushes free, and the
+    /// others would wait until their own flush.
     func memoryLimit(for server: HostedServer) -> Int {
-        let isLarge = server.table.byteCount > memoryBytes / max(1, servers.runningCount)
+        let isLarge = server.table.byteCount > largestTableBytes / 8 && servers.runningCount > 1
         return configuration.memoryTableBytes - (isLarge ? reservedMemory : 0)
     }
 
@@ -36,6 +37,7 @@ extension Kernel {
     /// be refused then, so no log file would ever become full.
     func flushLargestServers() {
         let bound = configuration.memoryTableBytes / 2
+        largestTableBytes = memoryBytes > bound ? servers.reduce(0) { max($0, $1.table.byteCount) } : 0
         // The disk is full. `retryWrites` tries again later.
         guard memoryBytes > bound, retryWritesAt == nil else { return }
         var excess = memoryBytes - bound
