@@ -63,6 +63,13 @@ import Testing
         #expect(server.pace.slowAverage(at: rig.fleet[1].kernel.now + .seconds(20)) == nil)
     }
 
+    @Test(arguments: [false, true]) func `one long call is not held against a machine that ships`(isProven: Bool) {
+        var pace = ApplyPace()
+        #expect(pace.endPeriodIfDue(at: Instant(nanoseconds: 0)) == nil)
+        pace.note(entries: 1, nanoseconds: 2_000_000_000, isProven: isProven)
+        #expect(pace.endPeriodIfDue(at: Instant(nanoseconds: 10_000_000_000)) == (isProven ? nil : 2_000_000_000))
+    }
+
     @Test func `single commands of a quick machine are seldom timed, and all once it is slow`() throws {
         let rig = try ScriptedRig(1)
         func timed(of count: Int, nanoseconds: UInt64) throws -> Int {

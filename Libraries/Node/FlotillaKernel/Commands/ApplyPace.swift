@@ -9,6 +9,8 @@ struct ApplyPace {
     /// A machine is slow if it takes a tenth of such a period, and `slowEntryNanoseconds` for an entry on average.
     private static let periodLength: UInt64 = 10_000_000_000
     private static let slowEntryNanoseconds: UInt64 = 100_000
+    /// A call of a machine that ships counts for no longer than this. Most likely the process stood still during it.
+    private static let longestProvenCall: UInt64 = 100_000_000
 
     /// How many entries the machine gets in its next call. It begins low, and at most doubles with each call.
     private(set) var entriesPerCall = 1
@@ -37,7 +39,7 @@ struct ApplyPace {
     mutating func note(entries: Int, nanoseconds: UInt64, isProven: Bool) {
         let fitting = Int(clamping: Self.turnNanoseconds * UInt64(entries) / max(nanoseconds, 1))
         entriesPerCall = max(1, min(fitting, 2 * entriesPerCall, isProven ? 8_192 : 64))
-        periodNanoseconds += nanoseconds
+        periodNanoseconds += isProven ? min(nanoseconds, Self.longestProvenCall) : nanoseconds
         periodEntries += UInt64(entries)
     }
 
