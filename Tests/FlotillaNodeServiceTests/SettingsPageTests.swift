@@ -1,3 +1,4 @@
+import ArgumentParser
 import Foundation
 import Testing
 
@@ -27,6 +28,19 @@ import Testing
 
     @Test func `the page has each setting once, and no other`() throws {
         #expect(try rows().map { $0.name }.sorted() == SettingKey.allCases.map(\.rawValue).sorted())
+    }
+
+    @Test func `the help has the numbers that the page gives as defaults`() throws {
+        let options = NodeCommand.helpMessage(columns: 1_000).components(separatedBy: "\n  --")
+        var count = 0
+        for (name, value) in try rows() {
+            guard let option = options.first(where: { $0.hasPrefix(name + " ") }),
+                let given = option.firstMatch(of: /\(default ([0-9]+( to [0-9]+)?)/)?.output.1
+            else { continue }
+            #expect(given == value, "\(name)")
+            count += 1
+        }
+        #expect(count > 15)
     }
 
     @Test func `a default that is given changes nothing`() throws {

@@ -43,7 +43,7 @@ package struct NodeCommand: AsyncParsableCommand {
     var peers: [String] = []
     @Option(help: "Entries in a segment (default 32768).") var segmentMaxEntries: String?
     @Option(help: "Bytes of entries in a segment (default 67108864).") var segmentMaxBytes: String?
-    @Option(help: "A server with so much in memory goes into a segment when a log file is full (default 65536).")
+    @Option(help: "A server with so much in memory goes into a segment when a log file is full (default 1048576).")
     var flushMinBytes: String?
     @Option(help: "Bytes of entries that are applied from one snapshot to the next (default 67108864).")
     var snapshotIntervalBytes: String?
@@ -59,7 +59,7 @@ package struct NodeCommand: AsyncParsableCommand {
     @Option(help: "All write-ahead log files together; above it commands are refused (default 8589934592).")
     var walMaxTotalBytes: String?
     @Option(help: "Write-ahead log files made ready ahead (default 2).") var walPreparedFiles: String?
-    @Option(help: "Full write-ahead log files that may wait for servers with little in them (default 4).")
+    @Option(help: "Full write-ahead log files that may wait for servers with little in them (default 4 to 12).")
     var walMaxFilesBehind: String?
     @Option(help: "true or false, without effect: entries are always verified.") var walComputeChecksums: String?
     @Option(help: "auto, datasync, sync or o_sync (default auto).") var walSyncMethod: String?
