@@ -55,7 +55,8 @@ extension Checker {
             throw Violation(
                 .promise, "n\(host + 1) acknowledges entries in term \(term) while its disk says \(state)")
         }
-        guard index > .zero, !isCovered(index, of: server, on: host) else { return }
+        // A server that was deleted in this turn is not hosted any more, but its snapshot was durable.
+        guard index > durable.snapshot(of: server), !isCovered(index, of: server, on: host) else { return }
         let held = durable.line(of: server, at: index)
         // The acknowledgement refers to the entry in the server's memory, if the checker has seen that entry.
         let meant = line(of: server, at: index, on: host) ?? held

@@ -17,6 +17,8 @@ struct DurableLogs {
     private struct Server {
         var hardState: HardState
         var lines: [LogLine]
+        /// The index of the newest snapshot that was recovered, or whose record is durable.
+        var snapshot = LogIndex.zero
         /// In the order in which they were handed over.
         var written: [Written] = []
 
@@ -54,7 +56,8 @@ struct DurableLogs {
                 ? stored
                 : stored
                     + server.table.slices(from: server.table.firstIndex, through: server.table.lastIndex).flatMap(
-                        LogLine.read))
+                        LogLine.read),
+            snapshot: server.snapshot.index)
     }
 
     /// Records were handed to the log.
@@ -76,7 +79,8 @@ struct DurableLogs {
             switch notice {
             case .hardState(let uid, let state): servers[uid]?.hardState = state
             case .entries(let uid, let epoch, let through, _): landed(uid, epoch: epoch, through: through)
-            case .serverCreated, .serverDeleted, .peer, .snapshotFloor, .fileClosed: break
+            case .snapshotFloor(let uid, let index): servers[uid]?.snapshot = index
+            case .serverCreated, .serverDeleted, .peer, .fileClosed: break
             }
         }
     }
@@ -96,6 +100,9 @@ struct DurableLogs {
 
     /// The term and vote of a server as they are on disk.
     func hardState(of server: ServerUID) -> HardState? { servers[server]?.hardState }
+
+    /// The index through which a snapshot replaces a server's log on disk.
+    func snapshot(of server: ServerUID) -> LogIndex { servers[server]?.snapshot ?? .zero }
 
     /// The entry that a server has on disk at an index.
     func line(of server: ServerUID, at index: LogIndex) -> LogLine? {
