@@ -88,6 +88,17 @@ import Testing
         #expect(server.floor == 20)
     }
 
+    /// The snapshot's file is not there, as after the server was deleted.
+    @Test(arguments: [5, 9] as [UInt64])
+    func `a log that a snapshot has replaced may be as long as the snapshot, or longer`(last: UInt64) async throws {
+        let log = try await TestLog()
+        await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...last, term: 1))
+        await log.write(.snapshotFloor(Sample.uid(1), 5, 2), Sample.entries(1, 6...7, term: 2))
+        let server = try await recover(log.disk).values.servers[0]
+        #expect(server.first == 6 && server.last == 7)
+        #expect(server.floor == 5)
+    }
+
     @Test func aServerWithAGapIsLost() async throws {
         let log = try await TestLog()
         await log.write(.serverCreated(Sample.creation(1)), Sample.entries(1, 1...3, term: 1))

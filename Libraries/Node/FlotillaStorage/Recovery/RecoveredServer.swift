@@ -160,7 +160,10 @@ extension RecoveredServer {
     /// The entries missing in the last gap; `nil` if there is none that matters.
     var missing: ClosedRange<LogIndex>? {
         guard let gap = beforeGaps.last, entries.firstIndex > snapshot.index.next else { return nil }
-        return max(gap.entries.lastIndex, snapshot.index).next...entries.firstIndex.previous
+        let last = entries.firstIndex.previous
+        // A part that reaches beyond the gap is of another log, which a snapshot has replaced. It fills nothing.
+        let before = gap.entries.lastIndex < last ? gap.entries.lastIndex : .zero
+        return max(before, snapshot.index).next...last
     }
 
     /// Called for an index that may be in or before a gap. The log then ends before the index.
