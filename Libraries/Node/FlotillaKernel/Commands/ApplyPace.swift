@@ -9,7 +9,8 @@ struct ApplyPace {
     /// A machine is slow if it takes a tenth of such a period, and `slowEntryNanoseconds` for an entry on average.
     private static let periodLength: UInt64 = 10_000_000_000
     private static let slowEntryNanoseconds: UInt64 = 100_000
-    /// A call of a machine that ships counts for no longer than this. Most likely the process stood still during it.
+    /// The most time that one call of a built-in machine counts for. A longer call most likely includes a pause of the
+    /// process.
     private static let longestProvenCall: UInt64 = 100_000_000
 
     /// How many entries the machine gets in its next call. It begins low, and at most doubles with each call.

@@ -8,8 +8,8 @@ import FlotillaWire
 extension Kernel {
     /// After so many pings with different digests the lists are exchanged, even if the digests are still changing.
     private static let changingMismatchesMax = 10
-    /// The pause after a list, for each cluster in it. Both nodes need about a hundredth of that for the list. Without
-    /// a pause, long lists would delay the elections that make the digests differ, and so cause more lists.
+    /// The pause after a list, for each cluster in it. Without a pause, long lists would delay the elections that make
+    /// the digests differ, and so cause more lists. The answer to another node's list does not wait.
     private static let pausePerCluster = Duration.microseconds(200)
 
     /// Compares the digest of a ping with this node's own.
@@ -36,6 +36,7 @@ extension Kernel {
         exchangeLeadershipsIfDue(with: peer)
     }
 
+    /// Starts an exchange that is needed, if the pause has ended.
     func exchangeLeadershipsIfDue(with peer: Peer) {
         guard peer.needsLeaderships, peer.nextLeaderships <= now else { return }
         peer.needsLeaderships = false

@@ -161,7 +161,7 @@ extension RecoveredServer {
     var missing: ClosedRange<LogIndex>? {
         guard let gap = beforeGaps.last, entries.firstIndex > snapshot.index.next else { return nil }
         let last = entries.firstIndex.previous
-        // A part that reaches beyond the gap is of another log, which a snapshot has replaced. It fills nothing.
+        // If the earlier part leaves no gap, it belongs to a log that a snapshot has replaced. Its entries don't count.
         let before = gap.entries.lastIndex < last ? gap.entries.lastIndex : .zero
         return max(before, snapshot.index).next...last
     }
