@@ -68,6 +68,15 @@ import Testing
         #expect(client.number(waiting) == 8)
     }
 
+    @Test func `queries that wait for an entry never take the room of a consistent one`() throws {
+        let client = fleet.client(of: fleet[leader])
+        let waiting = (0...Limits.openCommandsPerConnection).map { _ in
+            client.query(server, .local, after: AppliedEntry(index: 1_000))
+        }
+        #expect(waiting.compactMap { client.rejection($0)?.code } == [.busy])
+        #expect(client.number(client.query(server, .consistent)) == 7)
+    }
+
     @Test func `what is never applied is given up in time`() throws {
         let client = fleet.client(of: fleet[leader])
         let waiting = client.query(server, .leader, after: AppliedEntry(index: 1_000))

@@ -39,6 +39,8 @@ extension Kernel {
             if ticket.isForLeader, server.core.role != .leader { return refuse(ticket, of: server, notLeader(server)) }
             guard let entry = ticket.after, entry.index > server.applied else { return answer(ticket, from: server) }
             if server.core.isRemoved { return refuse(ticket, of: server, removed(server)) }
+            var ticket = ticket
+            ticket.isWatch = true
             guard server.reads.hasRoom(for: ticket) else {
                 return refuse(ticket, of: server, FlotillaError(.busy, "too many queries wait"))
             }

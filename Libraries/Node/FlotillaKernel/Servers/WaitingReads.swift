@@ -23,6 +23,9 @@ struct WaitingReads {
         var look: StateLook?
         /// Whether the answer depends on the machine. If not, it is given as soon as the leader is confirmed.
         var needsMachine = true
+        /// Whether it only waits for an entry, as the queries of watches do. These have a limit of their own, so that
+        /// they never take the room of a consistent read or a keep-alive.
+        var isWatch = false
     }
 
     /// How many bytes of queries may wait. They count for no other limit, and their sender decides how long they are and
@@ -34,8 +37,19 @@ struct WaitingReads {
     private var nextToken: UInt64 = 0
     /// Tickets with a read index; ascending by index.
     private var ready: [(index: LogIndex, ticket: Ticket)] = []
-    /// The length of the bodies of all tickets.
-    private var bytes = 0
+    private var watches = Usage()
+    private var others = Usage()
+
+    /// The number of some tickets, and the length of their bodies.
+    private struct Usage {
+        var count: Int32 = 0
+        var bytes: Int32 = 0
+
+        mutating func add(_ ticket: Ticket, times: Int32) {
+            count += times
+            bytes += times * Int32(ticket.body.readableBytes)
+        }
+    }
 
     /// Whether no ticket waits for an index to be applied.
     var isEmpty: Bool { ready.isEmpty }
@@ -44,26 +58,32 @@ struct WaitingReads {
 
     /// Whether one more ticket may wait.
     func hasRoom(for ticket: Ticket) -> Bool {
-        count < Limits.openCommandsPerConnection && bytes + ticket.body.readableBytes <= Self.bytesMax
+        let used = ticket.isWatch ? watches : others
+        return used.count < Limits.openCommandsPerConnection
+            && Int(used.bytes) + ticket.body.readableBytes <= Self.bytesMax
+    }
+
+    private mutating func tally(_ ticket: Ticket, times: Int32) {
+        if ticket.isWatch { watches.add(ticket, times: times) } else { others.add(ticket, times: times) }
     }
 
     /// - Returns: the token under which the consensus confirms the read index.
     mutating func add(_ ticket: Ticket) -> UInt64 {
         nextToken += 1
-        bytes += ticket.body.readableBytes
+        tally(ticket, times: 1)
         asked[nextToken] = ticket
         return nextToken
     }
 
     mutating func take(_ token: UInt64) -> Ticket? {
         let ticket = asked.removeValue(forKey: token)
-        bytes -= ticket?.body.readableBytes ?? 0
+        if let ticket { tally(ticket, times: -1) }
         return ticket
     }
 
     mutating func wait(_ ticket: Ticket, until index: LogIndex) {
         let position = ready.lastIndex { $0.index <= index }.map { $0 + 1 } ?? 0
-        bytes += ticket.body.readableBytes
+        tally(ticket, times: 1)
         ready.insert((index, ticket), at: position)
     }
 
@@ -93,7 +113,7 @@ struct WaitingReads {
 
     /// Stops counting tickets that were taken out.
     private mutating func release(_ tickets: [Ticket]) -> [Ticket] {
-        for ticket in tickets { bytes -= ticket.body.readableBytes }
+        for ticket in tickets { tally(ticket, times: -1) }
         return tickets
     }
 }
