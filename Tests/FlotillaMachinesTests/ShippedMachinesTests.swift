@@ -11,7 +11,7 @@ struct ShippedMachinesTests {
 
     @Test("The machines that come with Flotilla are registered")
     func names() throws {
-        #expect(MachineRegistry.shipped.names == ["counter", "kv", "locks", "queue"])
+        #expect(MachineRegistry.shipped.names == ["counter", "kv", "locks", "queue", "tree"])
         #expect(
             try MachineRegistry.shipped.makeMachine(named: "kv", configuration: configuration())
                 is MachineHost<KeyValue>)

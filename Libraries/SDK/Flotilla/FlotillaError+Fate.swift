@@ -36,7 +36,8 @@ extension FlotillaError {
         case .invalidArgument, .unsupported, .tooLarge, .notLeader, .noLeader, .transferring, .busy, .unknownServer,
             .unknownCluster, .clusterExists, .clusterNotFormed, .overwritten, .timeout, .nonVoter, .unknownMember,
             .notUpToDate, .unknownMachine, .shuttingDown, .unreachable, .refused, .malformed, .alreadyLeader, .deleted,
-            .clusterChangeNotPermitted, .alreadyMember, .alreadyStarted, .notNew, .forbidden, .ambiguousName:
+            .clusterChangeNotPermitted, .alreadyMember, .alreadyStarted, .notNew, .forbidden, .ambiguousName,
+            .compacted:
             return .notApplied
         case .outcomeUnknown, .halted, .internalError, .sessionExpired: return .unknown
         // A code of a later release.

@@ -1,14 +1,15 @@
 import FlotillaMachine
 
 extension MachineRegistry {
-    /// The state machines that come with Flotilla: `KeyValue` as `kv`, `Counter` as `counter`, `Queue` as `queue`, and
-    /// `Locks` as `locks`.
+    /// The state machines that come with Flotilla: `KeyValue` as `kv`, `Counter` as `counter`, `Queue` as `queue`,
+    /// `Locks` as `locks`, and `Tree` as `tree`.
     public static var shipped: MachineRegistry {
         var registry = MachineRegistry()
         registry.register(proven: KeyValue.self)
         registry.register(proven: Counter.self)
         registry.register(proven: Queue.self)
         registry.register(proven: Locks.self)
+        registry.register(proven: Tree.self)
         return registry
     }
 

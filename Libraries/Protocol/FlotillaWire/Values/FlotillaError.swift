@@ -107,6 +107,8 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
         public static let forbidden = Code(rawValue: 33)
         /// Several clusters have this name, and the client was not told which one is meant. Nothing was done.
         public static let ambiguousName = Code(rawValue: 34)
+        /// A tree no longer has the history that a read, a watch or a trigger needs. Nothing was done.
+        public static let compacted = Code(rawValue: 35)
 
         static let names: [String] = [
             "invalid_argument", "unsupported", "too_large", "not_leader", "no_leader", "transferring", "busy",
@@ -114,7 +116,7 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
             "outcome_unknown", "timeout", "halted", "non_voter", "unknown_member", "not_up_to_date",
             "unknown_machine", "shutting_down", "unreachable", "refused", "malformed", "internal_error",
             "already_leader", "deleted", "cluster_change_not_permitted", "already_member", "session_expired",
-            "reply_gone", "already_started", "not_new", "forbidden", "ambiguous_name",
+            "reply_gone", "already_started", "not_new", "forbidden", "ambiguous_name", "compacted",
         ]
 
         /// The code's name in lower case with underscores, or `error_` and its number.

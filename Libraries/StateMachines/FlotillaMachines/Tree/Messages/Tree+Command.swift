@@ -1,0 +1,131 @@
+import FlotillaWire
+import NIOCore
+
+extension Tree {
+    /// What changes a tree.
+    public enum Command: Equatable, Sendable {
+        case perform(Operation)
+        /// Starts a lease of at least two seconds.
+        case grant(Lease, seconds: Int64)
+        /// Renews leases. The outcome lists those that have not ended.
+        case keepAlive([Lease])
+        /// Ends a lease, and deletes its keys in one revision.
+        case revoke(Lease)
+        /// Drops the history before a revision.
+        case compact(Int64)
+        /// Jumps to a higher revision, and drops the history before it.
+        case raiseRevision(Int64)
+        /// Takes a trigger for as long as a lease lasts. The outcome is its position.
+        case claimTrigger(String, Lease)
+        /// Stores the position of a trigger.
+        case moveTrigger(String, Lease, to: Position)
+        case deleteTrigger(String)
+        /// The leader's own command for expiries and compaction.
+        case tidy(round: Int64)
+    }
+
+    /// What reads a tree.
+    public enum Query: Equatable, Sendable {
+        /// Only the revisions that each answer has.
+        case revision
+        /// The first page of a read.
+        case page(Read)
+        /// An operation that writes nothing.
+        case perform(Operation)
+        case changes(ChangeRequest)
+        /// Leases by ascending IDs. The limit is at most `Limits.readRecords`.
+        case leases(from: Lease, limit: Int)
+        /// A page of the keys of a lease.
+        case keys(of: Lease, from: Key)
+    }
+}
+
+extension Tree.Command: WireCodable {
+    public func encode(into buffer: inout ByteBuffer) {
+        switch self {
+        case .perform(let operation): buffer.write(tag: 1, operation)
+        case .grant(let lease, let seconds):
+            buffer.write(tag: 2, lease)
+            buffer.writeLittle(seconds)
+        case .keepAlive(let leases):
+            buffer.write(tag: 3)
+            buffer.write(all: leases)
+        case .revoke(let lease): buffer.write(tag: 4, lease)
+        case .compact(let revision): buffer.write(tag: 5, revision)
+        case .raiseRevision(let revision): buffer.write(tag: 6, revision)
+        case .claimTrigger(let name, let lease):
+            buffer.write(tag: 7)
+            buffer.writeWholeText(name)
+            lease.encode(into: &buffer)
+        case .moveTrigger(let name, let lease, let position):
+            buffer.write(tag: 8)
+            buffer.writeWholeText(name)
+            lease.encode(into: &buffer)
+            position.encode(into: &buffer)
+        case .deleteTrigger(let name):
+            buffer.write(tag: 9)
+            buffer.writeWholeText(name)
+        case .tidy(let round): buffer.write(tag: 10, round)
+        }
+    }
+
+    public init(from reader: inout WireReader) throws(WireError) {
+        switch try reader.tag() {
+        case 1: self = .perform(try Tree.Operation(from: &reader))
+        case 2: self = .grant(try Tree.Lease(from: &reader), seconds: try reader.integer())
+        case 3: self = .keepAlive(try reader.all(limit: Tree.Limits.operations))
+        case 4: self = .revoke(try Tree.Lease(from: &reader))
+        case 5: self = .compact(try reader.integer())
+        case 6: self = .raiseRevision(try reader.integer())
+        case 7: self = .claimTrigger(try reader.triggerName(), try Tree.Lease(from: &reader))
+        case 8:
+            self = .moveTrigger(
+                try reader.triggerName(), try Tree.Lease(from: &reader), to: try Tree.Position(from: &reader))
+        case 9: self = .deleteTrigger(try reader.triggerName())
+        case 10: self = .tidy(round: try reader.integer())
+        case let tag: throw WireError(unknown: Self.self, tag)
+        }
+    }
+}
+
+extension WireReader {
+    fileprivate mutating func triggerName() throws(WireError) -> String {
+        let name = try wholeText()
+        if (1...Limits.nameBytes).contains(name.utf8.count) { return name }
+        throw WireError(.limit, "the name of a trigger must have 1 to \(Limits.nameBytes) bytes (Limits.nameBytes)")
+    }
+}
+
+extension Tree.Query: WireCodable {
+    public func encode(into buffer: inout ByteBuffer) {
+        switch self {
+        case .revision: buffer.write(tag: 1)
+        case .page(let read): buffer.write(tag: 2, read)
+        case .perform(let operation): buffer.write(tag: 3, operation)
+        case .changes(let request): buffer.write(tag: 4, request)
+        case .leases(let first, let limit):
+            buffer.write(tag: 5, first)
+            buffer.write(number: limit)
+        case .keys(let lease, let start):
+            buffer.write(tag: 6, lease)
+            buffer.write(treeKey: start)
+        }
+    }
+
+    public init(from reader: inout WireReader) throws(WireError) {
+        switch try reader.tag() {
+        case 1: self = .revision
+        case 2: self = .page(try Tree.Read(from: &reader))
+        case 3: self = .perform(try Tree.Operation(from: &reader))
+        case 4: self = .changes(try Tree.ChangeRequest(from: &reader))
+        case 5:
+            let (first, limit) = (try Tree.Lease(from: &reader), try reader.number())
+            guard limit <= Tree.Limits.readRecords else {
+                throw WireError(.limit, "\(limit) leases exceed Tree.Limits.readRecords")
+            }
+            self = .leases(from: first, limit: limit)
+        case 6: self = .keys(of: try Tree.Lease(from: &reader), from: try reader.treeKey())
+        case let tag: throw WireError(unknown: Self.self, tag)
+        }
+    }
+}

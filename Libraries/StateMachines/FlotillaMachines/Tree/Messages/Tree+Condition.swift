@@ -1,0 +1,58 @@
+import FlotillaWire
+import NIOCore
+
+extension Tree {
+    /// A condition of a transaction. It is about the state before the command, and must hold for each key of its range.
+    public enum Condition: Equatable, Sendable {
+        /// A number of an item.
+        public enum Field: UInt8, Sendable { case version, createRevision, revision, lease }
+
+        /// How an item compares with what the condition names.
+        public enum Relation: UInt8, Sendable {
+            case equal, greater, less, notEqual
+
+            func holds<Number: Comparable>(_ found: Number, _ named: Number) -> Bool {
+                switch self {
+                case .equal: found == named
+                case .greater: found > named
+                case .less: found < named
+                case .notEqual: found != named
+                }
+            }
+        }
+
+        /// Compares a number. In a range without keys it is 0.
+        case number(KeyRange, Field, Relation, Int64)
+        /// Compares the value. It fails in a range without keys.
+        case value(KeyRange, Relation, ByteBuffer)
+        /// Nothing was put or deleted after a revision. It fails if the history is too short to tell.
+        case unchanged(KeyRange, since: Int64)
+    }
+}
+
+extension Tree.Condition: WireCodable {
+    public func encode(into buffer: inout ByteBuffer) {
+        switch self {
+        case .number(let range, let field, let relation, let number):
+            buffer.write(tag: 1, range)
+            buffer.writeMultipleIntegers(field.rawValue, relation.rawValue, number, endianness: .little)
+        case .value(let range, let relation, let value):
+            buffer.write(tag: 2, range)
+            buffer.write(tag: relation.rawValue)
+            buffer.writeBlock(value)
+        case .unchanged(let range, let revision):
+            buffer.write(tag: 3, range)
+            buffer.writeLittle(revision)
+        }
+    }
+
+    public init(from reader: inout WireReader) throws(WireError) {
+        let (tag, range) = (try reader.tag(), try Tree.KeyRange(from: &reader))
+        switch tag {
+        case 1: self = .number(range, try reader.option(), try reader.option(), try reader.integer())
+        case 2: self = .value(range, try reader.option(), try reader.treeValue())
+        case 3: self = .unchanged(range, since: try reader.counter())
+        default: throw WireError(unknown: Self.self, tag)
+        }
+    }
+}

@@ -1,0 +1,73 @@
+import FlotillaWire
+import NIOCore
+
+/// The fields that the messages and snapshots of a tree are made of.
+extension ByteBuffer {
+    mutating func write(tag: UInt8) { writeLittle(tag) }
+
+    mutating func write(tag: UInt8, _ value: some WireCodable) {
+        writeLittle(tag)
+        value.encode(into: &self)
+    }
+
+    mutating func write(number: Int) { writeLittle(Int64(number)) }
+
+    mutating func write(treeKey key: Tree.Key) {
+        writeLittle(UInt32(key.bytes.count))
+        key.bytes.withUnsafeBytes { writeRaw($0) }
+    }
+
+    mutating func write(optionalKey key: Tree.Key?) {
+        writeBool(key != nil)
+        if let key { write(treeKey: key) }
+    }
+
+    mutating func write(optional value: (some WireCodable)?) {
+        writeBool(value != nil)
+        value?.encode(into: &self)
+    }
+
+    mutating func write(all values: [some WireCodable]) {
+        writeLittle(UInt32(values.count))
+        for value in values { value.encode(into: &self) }
+    }
+}
+
+extension WireReader {
+    mutating func tag() throws(WireError) -> UInt8 { try integer() }
+
+    mutating func option<Option: RawRepresentable<UInt8>>() throws(WireError) -> Option {
+        let tag = try tag()
+        guard let option = Option(rawValue: tag) else { throw WireError(unknown: Option.self, tag) }
+        return option
+    }
+
+    mutating func number() throws(WireError) -> Int { Int(clamping: try integer(as: Int64.self)) }
+
+    /// A number that is not negative, and so low that sums of a few don't overflow.
+    mutating func counter() throws(WireError) -> Int64 {
+        let number: Int64 = try integer()
+        guard (0...1 << 61).contains(number) else { throw WireError(.limit, "the number \(number) is out of range") }
+        return number
+    }
+
+    /// The end of a range may have one byte more than a key.
+    mutating func treeKey() throws(WireError) -> Tree.Key { Tree.Key(try bytes(limit: Tree.Limits.keyBytes + 1)) }
+
+    mutating func optionalKey() throws(WireError) -> Tree.Key? { try bool() ? try treeKey() : nil }
+
+    /// The machine refuses a long value in its reply, which names the limit.
+    mutating func treeValue() throws(WireError) -> ByteBuffer { try block(limit: Limits.commandBytesMax) }
+
+    mutating func optional<Value: WireCodable>() throws(WireError) -> Value? {
+        try bool() ? try Value(from: &self) : nil
+    }
+
+    mutating func all<Value: WireCodable>(limit: Int = .max) throws(WireError) -> [Value] {
+        try list(limit: limit) { (reader) throws(WireError) -> Value in try Value(from: &reader) }
+    }
+}
+
+extension WireError {
+    init(unknown type: Any.Type, _ tag: UInt8) { self.init(.malformed, "a tree has no \(type) with the number \(tag)") }
+}

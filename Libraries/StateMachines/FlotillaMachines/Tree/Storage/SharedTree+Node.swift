@@ -1,0 +1,153 @@
+extension SharedTree {
+    /// A leaf with elements, or an inner node with children.
+    ///
+    /// Unchecked, because a node is changed only while a single tree refers to it.
+    final class Node: @unchecked Sendable {
+        static var capacity: Int { 48 }
+
+        private(set) var elements: [Element]
+        private(set) var children: [Node]
+        /// For each child but the first, a key that is above all earlier children and not above any of its own.
+        private var separators: [Key]
+        private(set) var summary = SharedTreeSummary()
+
+        init(elements: [Element] = [], children: [Node] = [], separators: [Key] = []) {
+            self.elements = elements
+            self.children = children
+            self.separators = separators
+            for element in elements { summary.add(element.summary) }
+            for child in children { summary.add(child.summary) }
+        }
+
+        var isLeaf: Bool { children.isEmpty }
+        var size: Int { elements.count + children.count }
+
+        /// The first position in a leaf that is not below a key.
+        func position(of key: Key) -> (position: Int, isFound: Bool) {
+            var (low, high) = (0, elements.count)
+            while low < high {
+                let middle = (low + high) / 2
+                let order = elements[middle].compare(to: key)
+                if order == 0 { return (middle, true) }
+                if order < 0 { low = middle + 1 } else { high = middle }
+            }
+            return (low, false)
+        }
+
+        func childPosition(for key: Key) -> Int { separators.firstPosition { key < $0 } }
+
+        /// - Returns: `false` if `body` has ended the visit.
+        func visit(
+            from start: Key?, to end: Key?, _ isWanted: (SharedTreeSummary) -> Bool, _ body: (Element) -> Bool
+        ) -> Bool {
+            guard isWanted(summary) else { return true }
+            if isLeaf {
+                let low = start.map { position(of: $0).position } ?? 0
+                let high = end.map { position(of: $0).position } ?? elements.count
+                return elements[low..<max(low, high)].allSatisfy { !isWanted($0.summary) || body($0) }
+            }
+            let low = start.map(childPosition) ?? 0
+            let high = end.map(childPosition) ?? children.count - 1
+            return (low..<max(low, high + 1)).allSatisfy { position in
+                children[position].visit(
+                    from: position == low ? start : nil, to: position == high ? end : nil, isWanted, body)
+            }
+        }
+
+        // MARK: Changes
+
+        private static func makeUnique(_ node: inout Node) {
+            guard !isKnownUniquelyReferenced(&node) else { return }
+            node = Node(elements: node.elements, children: node.children, separators: node.separators)
+        }
+
+        /// - Returns: what to add to the summaries above. The caller must split a node that has become too large.
+        static func update(_ key: Key, in node: inout Node, _ make: (Element?) -> Element) -> SharedTreeSummary {
+            makeUnique(&node)
+            let change = node.isLeaf ? node.updateElement(key, make) : node.updateChild(key, make)
+            node.summary.add(change)
+            return change
+        }
+
+        private func updateElement(_ key: Key, _ make: (Element?) -> Element) -> SharedTreeSummary {
+            let (position, isFound) = position(of: key)
+            let element = make(isFound ? elements[position] : nil)
+            var change = element.summary
+            if isFound {
+                change.count -= elements[position].summary.count
+                elements[position] = element
+            } else {
+                // An array that doubles would outgrow the leaf.
+                if elements.count >= 8 { elements.reserveCapacity(Self.capacity + 1) }
+                elements.insert(element, at: position)
+            }
+            return change
+        }
+
+        private func updateChild(_ key: Key, _ make: (Element?) -> Element) -> SharedTreeSummary {
+            let position = childPosition(for: key)
+            let change = Self.update(key, in: &children[position], make)
+            if children[position].size > Self.capacity {
+                // Ascending keys would leave every node half empty.
+                let isLast = position == children.count - 1
+                splitChild(at: position, keeping: isLast ? Self.capacity * 3 / 4 : Self.capacity / 2)
+            }
+            return change
+        }
+
+        func splitChild(at position: Int, keeping count: Int) {
+            let child = children[position]
+            let right: Node
+            if child.isLeaf {
+                children[position] = Node(elements: Array(child.elements[..<count]))
+                right = Node(elements: Array(child.elements[count...]))
+            } else {
+                children[position] = Node(
+                    children: Array(child.children[..<count]), separators: Array(child.separators[..<(count - 1)]))
+                right = Node(children: Array(child.children[count...]), separators: Array(child.separators[count...]))
+            }
+            children.insert(right, at: position + 1)
+            separators.insert(child.isLeaf ? child.elements[count].key : child.separators[count - 1], at: position)
+        }
+
+        /// - Returns: the count of the removed element.
+        static func remove(_ key: Key, in node: inout Node) -> Int {
+            makeUnique(&node)
+            let removed: Int
+            if node.isLeaf {
+                let (position, isFound) = node.position(of: key)
+                removed = isFound ? node.elements.remove(at: position).summary.count : 0
+            } else {
+                let position = node.childPosition(for: key)
+                removed = remove(key, in: &node.children[position])
+                if node.children[position].size < capacity / 6 { node.mergeChildren(at: max(0, position - 1)) }
+            }
+            node.summary.count -= removed
+            return removed
+        }
+
+        /// Merges a child with the next one, and splits the result if it is too large.
+        private func mergeChildren(at position: Int) {
+            let (left, right) = (children[position], children.remove(at: position + 1))
+            let separator = separators.remove(at: position)
+            let merged = Node(
+                elements: left.elements + right.elements, children: left.children + right.children,
+                separators: left.isLeaf ? [] : left.separators + [separator] + right.separators)
+            children[position] = merged
+            if merged.size > Self.capacity { splitChild(at: position, keeping: merged.size / 2) }
+        }
+    }
+}
+
+extension RandomAccessCollection where Index == Int {
+    /// Finds by binary search where a condition begins to hold. It must hold for all later elements.
+    @inline(__always)
+    func firstPosition(where holds: (Element) -> Bool) -> Int {
+        var (low, high) = (startIndex, endIndex)
+        while low < high {
+            let middle = (low + high) / 2
+            if holds(self[middle]) { high = middle } else { low = middle + 1 }
+        }
+        return low
+    }
+}

@@ -1,0 +1,132 @@
+import FlotillaWire
+import NIOCore
+
+/// One put or delete of a key, in a single allocation. It has copies of its bytes, so it keeps no log entry in memory.
+///
+/// Unchecked, because nothing changes it after `init`.
+struct TreeRecord: @unchecked Sendable {
+    /// For a put, its lifetime. For a delete, its reason.
+    enum Kind: UInt8, Comparable {
+        case lasting, leased, expiring, owned, deleted, expired, orphaned
+
+        static func < (left: Kind, right: Kind) -> Bool { left.rawValue < right.rawValue }
+    }
+
+    struct Header {
+        var revision: Int64
+        var createRevision: Int64 = 0
+        var version: Int64 = 0
+        /// The lease, or the time of the lease clock at which the key expires.
+        var holder: Int64 = 0
+        /// The position of a much earlier record of the key, by which reads of the past skip many; 0 for none.
+        var skipRevision: Int64 = 0
+        var skipPlace: UInt32 = 0
+        var place: UInt32
+        /// The lifetime that an expiring key was given.
+        var seconds: UInt32 = 0
+        fileprivate var keyEnd: UInt32 = 0
+        fileprivate var valueEnd: UInt32 = 0
+        fileprivate var ownerEnd: UInt32 = 0
+        var kind: Kind
+
+        init(_ kind: Kind, at position: Tree.Position) {
+            self.kind = kind
+            revision = position.revision
+            place = position.place
+        }
+    }
+
+    /// The key, the value and the owner follow the header. The ends in the header are always within the allocation.
+    private let storage: ManagedBuffer<Header, UInt8>
+
+    init(_ header: Header, key: Tree.Key, value: ByteBuffer? = nil, owner: [UInt8] = []) {
+        let valueEnd = key.bytes.count + (value?.readableBytes ?? 0)
+        var header = header
+        header.keyEnd = UInt32(key.bytes.count)
+        header.valueEnd = UInt32(valueEnd)
+        header.ownerEnd = UInt32(valueEnd + owner.count)
+        storage = ManagedBuffer.create(minimumCapacity: valueEnd + owner.count) { _ in header }
+        storage.withUnsafeMutablePointerToElements { start in
+            func copy(_ bytes: UnsafeRawBufferPointer, to offset: Int) {
+                UnsafeMutableRawBufferPointer(start: start + offset, count: bytes.count).copyMemory(from: bytes)
+            }
+            key.bytes.withUnsafeBytes { copy($0, to: 0) }
+            value?.withUnsafeReadableBytes { copy($0, to: key.bytes.count) }
+            owner.withUnsafeBytes { copy($0, to: valueEnd) }
+        }
+    }
+
+    @inline(__always)
+    private func withBytes<Value>(_ range: Range<UInt32>, _ body: (UnsafeRawBufferPointer) -> Value) -> Value {
+        storage.withUnsafeMutablePointerToElements {
+            body(UnsafeRawBufferPointer(start: $0 + Int(range.lowerBound), count: range.count))
+        }
+    }
+
+    var header: Header { storage.header }
+    var position: Tree.Position { Tree.Position(revision: header.revision, place: header.place) }
+    var isPut: Bool { header.kind < .deleted }
+    /// Whether something but a command can end the key.
+    var isDependent: Bool { isPut && header.kind != .lasting }
+
+    var key: Tree.Key { withBytes(0..<header.keyEnd) { Tree.Key(Array($0)) } }
+    var value: ByteBuffer { withBytes(header.keyEnd..<header.valueEnd) { ByteBuffer(bytes: $0) } }
+    var owner: Tree.Key { withBytes(header.valueEnd..<header.ownerEnd) { Tree.Key(Array($0)) } }
+
+    /// About how much memory it takes, with its places in the indexes.
+    var byteCount: Int { Int(header.ownerEnd) + 144 }
+    /// The same without the value.
+    var keyByteCount: Int { byteCount - Int(header.valueEnd - header.keyEnd) }
+
+    func compareKey(to key: Tree.Key) -> Int { compare(0..<header.keyEnd, to: key) }
+    func compareOwner(to key: Tree.Key) -> Int { compare(header.valueEnd..<header.ownerEnd, to: key) }
+
+    func compareValue(to value: ByteBuffer) -> Int {
+        withBytes(header.keyEnd..<header.valueEnd) { own in value.withUnsafeReadableBytes { ByteOrder.compare(own, $0) }
+        }
+    }
+
+    @inline(__always)
+    private func compare(_ range: Range<UInt32>, to key: Tree.Key) -> Int {
+        withBytes(range) { own in key.bytes.withUnsafeBytes { ByteOrder.compare(own, $0) } }
+    }
+
+    /// What clients see of a put.
+    func item(withValue: Bool = true) -> Tree.Item {
+        let lifetime: Tree.Lifetime =
+            switch header.kind {
+            case .leased: .lease(Tree.Lease(id: header.holder))
+            case .expiring: .seconds(Int(header.seconds))
+            case .owned: .whileExists(TreePath(key: owner))
+            default: .forever
+            }
+        return Tree.Item(
+            key: key, value: withValue ? value : ByteBuffer(), version: header.version,
+            createRevision: header.createRevision, revision: header.revision, lifetime: lifetime)
+    }
+}
+
+extension TreeRecord: WireCodable {
+    func encode(into buffer: inout ByteBuffer) {
+        let header = header
+        buffer.writeMultipleIntegers(
+            header.kind.rawValue, header.revision, header.place, header.createRevision, header.version, header.holder,
+            header.seconds, header.skipRevision, header.skipPlace, endianness: .little)
+        for part in [0..<header.keyEnd, header.keyEnd..<header.valueEnd, header.valueEnd..<header.ownerEnd] {
+            buffer.writeLittle(UInt32(part.count))
+            withBytes(part) { buffer.writeRaw($0) }
+        }
+    }
+
+    init(from reader: inout WireReader) throws(WireError) {
+        var header = Header(try reader.option(), at: try Tree.Position(from: &reader))
+        header.createRevision = try reader.counter()
+        header.version = try reader.counter()
+        header.holder = try reader.integer()
+        header.seconds = try reader.integer()
+        header.skipRevision = try reader.counter()
+        header.skipPlace = try reader.integer()
+        guard header.skipRevision <= header.revision else { throw WireError(.malformed, "a record skips forward") }
+        self.init(header, key: try reader.treeKey(), value: try reader.treeValue(), owner: try reader.treeKey().bytes)
+    }
+}

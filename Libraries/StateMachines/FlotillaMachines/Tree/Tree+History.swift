@@ -1,0 +1,112 @@
+import FlotillaMachine
+
+/// Compaction. It only moves a revision; later entries free the records, a few at a time.
+extension Tree {
+    struct History {
+        /// A revision, and when something is to happen to it.
+        struct Mark: Sendable {
+            var revision: Int64
+            var time: LeaderTime
+        }
+
+        /// How long compacted changes stay for watches that are a moment behind.
+        private static let grace = Duration.seconds(5)
+
+        /// The oldest revision that can be read; -1 before the first compaction.
+        var compacted: Int64
+        /// The oldest revision that must stay in memory. It follows `compacted`.
+        var kept: Int64
+        /// When `kept` moves next.
+        var release: Mark?
+        /// When `compacted` moves, in ascending order.
+        var marks: [Mark] = []
+
+        init(startingAt revision: Int64) { (compacted, kept) = (revision, revision) }
+
+        /// Plans the compaction of a new revision. The revisions of a twelfth of the time share a mark.
+        mutating func note(_ revision: Int64, at time: LeaderTime, keptFor seconds: Int) {
+            guard seconds > 0 else { return }
+            let (end, overflow) = time.nanosecondsSince1970.addingReportingOverflow(UInt64(seconds) * 1_000_000_000)
+            let earliest = LeaderTime(nanosecondsSince1970: overflow ? .max : end)
+            if let last = marks.last, earliest <= last.time { return marks[marks.count - 1].revision = revision }
+            advance(to: time)
+            marks.append(Mark(revision: revision, time: earliest.advanced(by: .seconds(max(1, seconds / 12)))))
+        }
+
+        func isDue(at time: LeaderTime) -> Bool {
+            marks.first.map { $0.time <= time } == true || release.map { $0.time <= time } ?? (kept < compacted)
+        }
+
+        mutating func advance(to time: LeaderTime) {
+            while let first = marks.first, first.time <= time {
+                compacted = max(compacted, marks.removeFirst().revision)
+            }
+            if let due = release, due.time <= time { (kept, release) = (max(kept, due.revision), nil) }
+            if release == nil, kept < compacted {
+                release = Mark(revision: compacted, time: time.advanced(by: Self.grace))
+            }
+        }
+    }
+
+    /// - Parameter wanted: 0 for the present.
+    func checkReadable(_ wanted: Int64) throws(Refusal) {
+        guard wanted <= revision else {
+            throw Refusal(.futureRevision, "revision \(wanted) is in the future, the tree is at \(revision)")
+        }
+        if wanted != 0, wanted < max(0, history.compacted) {
+            throw Refusal(compacted: wanted, oldest: history.compacted)
+        }
+    }
+
+    mutating func compact(to wanted: Int64) throws(Refusal) {
+        guard wanted > history.compacted else {
+            throw Refusal(.compacted, "the tree is already compacted up to revision \(max(0, history.compacted))")
+        }
+        try checkReadable(wanted)
+        history.compacted = wanted
+    }
+
+    mutating func raiseRevision(to wanted: Int64) throws(Refusal) {
+        try Limits.check(wanted, "as a revision", atMost: Limits.revision, "revision")
+        guard wanted > revision else { throw Refusal(.invalid, "the tree is already at revision \(revision)") }
+        revision = wanted
+        history = History(startingAt: wanted)
+    }
+
+    /// Refuses to grow a full tree. The changes of the newest revision alone never fill it, since nothing can drop them.
+    func checkRoom() throws(Refusal) {
+        guard byteCount > settings.maxBytes, liveBytes > settings.maxBytes || history.kept < revision || needsSweep
+        else { return }
+        throw Refusal(
+            .full,
+            "the tree is full: it has \(liveBytes) bytes and \(records.historyBytes) of history, the limit is "
+                + "\(settings.maxBytes) (max-bytes)")
+    }
+
+    /// Whether history must go early. It may fill the tree to three quarters, or take half of the room that is left.
+    private var needsRoom: Bool {
+        let allowed = max(settings.maxBytes / 4 * 3 - liveBytes, (settings.maxBytes - liveBytes) / 2)
+        return records.historyBytes > allowed && history.kept < newestDroppable
+    }
+
+    private var newestDroppable: Int64 { settings.historySeconds > 0 ? revision : history.compacted }
+
+    var needsSweep: Bool { needsRoom || records.nextToSweep(for: history.kept) != nil }
+
+    mutating func sweep(atMost count: Int) {
+        var budget = TreeBudget(records: count)
+        while !budget.isSpent {
+            if let event = records.nextToSweep(for: history.kept) {
+                records.sweep(event, for: history.kept)
+                budget.spend(bytes: event.record.keyByteCount)
+            } else if needsRoom {
+                // Several at once: the events of the oldest kept revision are swept twice.
+                history.kept += min(32, 1 + (newestDroppable - history.kept) / 64)
+                history.compacted = max(history.compacted, history.kept)
+                budget.spend(bytes: 0)
+            } else {
+                return
+            }
+        }
+    }
+}

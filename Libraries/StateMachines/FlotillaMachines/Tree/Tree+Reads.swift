@@ -1,0 +1,109 @@
+import NIOCore
+
+/// Reads of keys and of changes. Each ends when its budget is spent, and says where to go on.
+extension Tree {
+    func page(of read: Read, _ budget: inout TreeBudget) throws(Refusal) -> Page {
+        let revision = read.revision > 0 ? read.revision : .max
+        if read.content == .count { return count(read.range, at: revision, &budget) }
+        var page = scan(read, at: revision, &budget)
+        if let order = read.order {
+            guard page.next == nil else { throw TreeBudget.refusal }
+            page.items.sort(by: order.areInOrder)
+        }
+        if read.limit > 0, page.items.count > read.limit {
+            page.items.removeSubrange(read.limit...)
+            page.isCut = true
+        }
+        if read.content == .keys, read.order?.field == .value {
+            for position in page.items.indices { page.items[position].value.clear() }
+        }
+        page.count = page.items.count
+        return page
+    }
+
+    /// Collects the items in the order of their keys, and one more than the limit.
+    private func scan(_ read: Read, at revision: Int64, _ budget: inout TreeBudget) -> Page {
+        let hasValues = read.content == .values || read.order?.field == .value
+        let limit = read.limit > 0 && read.order == nil ? read.limit : .max
+        var page = Page()
+        var seek: Key? = read.range.start
+        while let start = seek.take(), page.items.count <= limit {
+            records.visit(KeyRange(from: start, to: read.range.end), at: revision) { newest in
+                guard !budget.isSpent else {
+                    page.next = newest.key
+                    return false
+                }
+                budget.spend(bytes: newest.keyByteCount)
+                if let pattern = read.pattern, !pattern.mayMatch(newest.key, next: &seek, &budget) {
+                    return seek == nil
+                }
+                guard let record = records.past(of: newest, at: revision, &budget),
+                    read.revisions.contains(record.header.revision),
+                    read.createRevisions.contains(record.header.createRevision)
+                else { return true }
+                budget.bytes -= (hasValues ? record.byteCount : record.keyByteCount) - newest.keyByteCount
+                let item = record.item(withValue: hasValues)
+                page.items.append(item)
+                if let offset = read.branchOffset { seek = item.key.endOfSubtree(at: offset) }
+                return seek == nil && page.items.count <= limit
+            }
+        }
+        return page
+    }
+
+    /// The present count comes from the index. For the past, only the keys that have changed since are looked at.
+    private func count(_ range: KeyRange, at revision: Int64, _ budget: inout TreeBudget) -> Page {
+        var page = Page()
+        records.visit(range, changedAfter: revision) { newest in
+            guard !budget.isSpent else {
+                page.next = newest.key
+                return false
+            }
+            if newest.isPut { page.count -= 1 }
+            if records.past(of: newest, at: revision, &budget) != nil { page.count += 1 }
+            return true
+        }
+        page.count += records.count(KeyRange(from: range.start, to: page.next ?? range.end))
+        return page
+    }
+
+    func changes(_ request: ChangeRequest) throws(Refusal) -> ChangePage {
+        let start = request.start
+        guard start.revision >= history.kept else {
+            throw Refusal(compacted: start.revision, oldest: history.compacted)
+        }
+        var page = ChangePage(changes: [], next: max(start, Position(revision: revision + 1)))
+        let ranges = KeyRange.union(of: request.ranges.filter { records.hasChanged($0, after: start.revision - 1) })
+        guard !ranges.isEmpty else { return page }
+        var budget = TreeBudget.page
+        records.events.visit(from: start) { event in
+            guard !budget.isSpent, request.limit <= 0 || page.changes.count < request.limit else {
+                page.next = event.key
+                return false
+            }
+            budget.records -= 1 + event.record.keyByteCount / 1_024
+            let after = ranges.firstPosition { event.record.compareKey(to: $0.start) < 0 }
+            guard after > 0, ranges[after - 1].end.map({ event.record.compareKey(to: $0) < 0 }) ?? true else {
+                return true
+            }
+            let change = change(of: event)
+            budget.bytes -= change.byteCount
+            page.changes.append(change)
+            return true
+        }
+        return page
+    }
+
+    private func change(of event: TreeRecords.Event) -> Change {
+        let cause: Change.Cause =
+            switch event.record.header.kind {
+            case .deleted: .deleted
+            case .expired: .expired
+            case .orphaned: .ownerGone
+            default: .put
+            }
+        let old = event.replaced.flatMap { $0.isPut && event.key.revision > history.kept ? $0.item() : nil }
+        let new = cause == .put ? event.record.item() : nil
+        return Change(key: new?.key ?? event.record.key, position: event.key, cause: cause, old: old, new: new)
+    }
+}

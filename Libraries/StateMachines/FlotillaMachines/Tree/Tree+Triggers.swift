@@ -1,0 +1,54 @@
+import FlotillaWire
+
+/// Triggers: positions in the history that have a name. Storing one makes no revision.
+extension Tree {
+    struct Trigger: SharedTreeElement {
+        /// The name, as bytes: the order of strings may differ between versions of Unicode.
+        let key: Key
+        /// The lease of the process that runs it, or that ran it last.
+        var lease: Lease
+        /// The first change that was not handled.
+        var position: Position
+    }
+
+    mutating func claimTrigger(_ name: String, for lease: Lease) throws(Refusal) -> Position {
+        try leases.check(lease)
+        let known = triggers[Key(name)]
+        if let known, known.lease != lease, leases.entries[known.lease.id] != nil {
+            throw Refusal(.triggerTaken, "another process runs trigger \(name)")
+        }
+        if known == nil {
+            try checkRoom()
+            try Limits.check(triggers.count + 1, "triggers", atMost: Limits.triggers, "triggers")
+        }
+        let position = known?.position ?? Position(revision: revision + 1)
+        triggers.put(Trigger(key: Key(name), lease: lease, position: position))
+        return position
+    }
+
+    mutating func moveTrigger(_ name: String, of lease: Lease, to position: Position) throws(Refusal) {
+        try leases.check(lease)
+        guard var trigger = triggers[Key(name)], trigger.lease == lease else {
+            throw Refusal(.keyNotFound, "trigger \(name) was deleted")
+        }
+        trigger.position = max(trigger.position, position)
+        triggers.put(trigger)
+    }
+
+    /// How far the slowest trigger is behind, and how many have lost their position.
+    var triggerLag: [NamedValue] {
+        var (lag, lost): (Int64, UInt64) = (0, 0)
+        triggers.visit(from: nil) { trigger in
+            lag = max(lag, revision + 1 - trigger.position.revision)
+            if trigger.position.revision < history.kept { lost += 1 }
+            return true
+        }
+        return [NamedValue("tree_trigger_lag_revisions", UInt64(lag)), NamedValue("tree_compacted_triggers", lost)]
+    }
+
+    /// - Returns: whether there was such a trigger.
+    mutating func deleteTrigger(_ name: String) -> Bool {
+        defer { triggers.remove(Key(name)) }
+        return triggers[Key(name)] != nil
+    }
+}

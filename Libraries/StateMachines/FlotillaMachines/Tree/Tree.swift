@@ -1,0 +1,137 @@
+import FlotillaMachine
+import FlotillaWire
+import NIOCore
+
+/// Keys and values in memory, with a history: for configuration and coordination.
+///
+/// Each command that changes keys makes one *revision*. Clients can read earlier revisions, and ask for the changes
+/// since one, until these are *compacted*. A key can expire, or end with a lease or with another key.
+public struct Tree: StateMachine {
+    public static var registryName: String { "tree" }
+    public static var hasComparableSnapshots: Bool { true }
+
+    let settings: Settings
+    var records = TreeRecords()
+    var history: History
+    var leases = Leases()
+    var triggers = SharedTree<Trigger>()
+    /// The newest revision.
+    var revision: Int64
+    /// How many changes the revision has that is being made. It is 0 between commands.
+    var changeCount: UInt32 = 0
+    /// The round that the next `tidy` must name. So the leader's ticks never start a second chain of them.
+    var tidyRound: Int64 = 0
+    var restoration = Restoration.notBegun
+
+    /// A tree without keys.
+    public init(settings: Settings = Settings()) {
+        self.settings = settings
+        revision = settings.firstRevision
+        history = History(startingAt: revision > 1 ? revision : -1)
+    }
+
+    public init(configuration: MachineConfiguration) throws {
+        let bytes = configuration.settings
+        self.init(settings: bytes.readableBytes == 0 ? Settings() : try Settings(wholePiece: bytes))
+    }
+
+    public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
+        let before = revision
+        let outcome: Outcome
+        do { outcome = try run(command, at: context.time, &effects) } catch { outcome = .refused(error) }
+        finishEntry(after: before, at: context.time, &effects)
+        return reply(outcome)
+    }
+
+    private mutating func run(
+        _ command: Command, at time: LeaderTime, _ effects: inout Effects
+    ) throws(Refusal) -> Outcome {
+        switch command {
+        case .perform(let operation): return try perform(operation)
+        case .grant(let lease, let seconds): return .leases([try grant(lease, seconds: seconds)])
+        case .keepAlive(let list): return .leases(list.compactMap { leases.renew($0) })
+        case .revoke(let lease): try revoke(lease)
+        case .compact(let revision): try compact(to: revision)
+        case .raiseRevision(let revision): try raiseRevision(to: revision)
+        case .claimTrigger(let name, let lease): return .position(try claimTrigger(name, for: lease))
+        case .moveTrigger(let name, let lease, let position): try moveTrigger(name, of: lease, to: position)
+        case .deleteTrigger(let name): return .deleted(count: deleteTrigger(name) ? 1 : 0, previous: [])
+        case .tidy(let round): if round == tidyRound { tidy(at: time, &effects) }
+        }
+        return .done
+    }
+
+    public mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
+        guard case .timeout = event else { return }
+        let before = revision
+        leases.advanceClock(in: context.term)
+        tidy(at: context.time, &effects)
+        finishEntry(after: before, at: context.time, &effects)
+    }
+
+    public func entered(_ role: MachineRole, effects: inout Effects) {
+        if role == .leader, leases.isTimerSet { Leases.setTimer(&effects) }
+    }
+
+    public func tick(at time: LeaderTime, effects: inout Effects) {
+        if needsSweep || history.isDue(at: time) { effects.append(Command.tidy(round: tidyRound)) }
+    }
+
+    /// Does a bounded part of the work that no client waits for, and has the leader go on at once if more is left.
+    private mutating func tidy(at time: LeaderTime, _ effects: inout Effects) {
+        tidyRound += 1
+        let hasMoreExpiries = expire()
+        history.advance(to: time)
+        sweep(atMost: Limits.operations)
+        if hasMoreExpiries || needsSweep { effects.append(Command.tidy(round: tidyRound)) }
+    }
+
+    private mutating func finishEntry(after before: Int64, at time: LeaderTime, _ effects: inout Effects) {
+        if revision > before { history.note(revision, at: time, keptFor: settings.historySeconds) }
+        sweep(atMost: 100)
+        guard !leases.isTimerSet, leases.count > 0 || records.dependents.count > records.ownedCount else { return }
+        leases.isTimerSet = true
+        Leases.setTimer(&effects)
+    }
+
+    public func answer(_ query: Query, at context: QueryContext) -> Reply {
+        do { return reply(try outcome(of: query)) } catch { return reply(.refused(error)) }
+    }
+
+    private func outcome(of query: Query) throws(Refusal) -> Outcome {
+        switch query {
+        case .revision: return .done
+        case .page(let read):
+            var budget = TreeBudget.page
+            try checkReadable(max(0, read.revision))
+            return .page(try page(of: read, &budget))
+        case .perform(let operation):
+            var copy = self
+            return try copy.perform(operation, mayWrite: false)
+        case .changes(let request): return .changes(try changes(request))
+        case .leases(let first, let limit): return .leases(leases.list(from: first, limit: limit))
+        case .keys(let lease, let start): return .page(try keys(of: lease, from: start))
+        }
+    }
+
+    private func reply(_ outcome: Outcome) -> Reply {
+        Reply(revision: revision, compactedRevision: max(0, history.compacted), outcome: outcome)
+    }
+
+    /// About how much memory the state takes without its history.
+    var liveBytes: Int { records.liveBytes + 128 * leases.count + 512 * triggers.count }
+    var byteCount: Int { liveBytes + records.historyBytes }
+
+    public var estimatedLiveBytes: Int? { byteCount }
+
+    public var overview: [NamedValue] {
+        [
+            NamedValue("keys", UInt64(records.keys.count)), NamedValue("tree_revision", UInt64(revision)),
+            NamedValue("tree_compacted_revision", UInt64(clamping: history.compacted)),
+            NamedValue("tree_live_bytes", UInt64(liveBytes)),
+            NamedValue("tree_history_bytes", UInt64(records.historyBytes)),
+            NamedValue("tree_max_bytes", UInt64(settings.maxBytes)), NamedValue("tree_leases", UInt64(leases.count)),
+            NamedValue("tree_triggers", UInt64(triggers.count)),
+        ] + triggerLag
+    }
+}

@@ -1,0 +1,80 @@
+import FlotillaMachine
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaMachines
+
+struct TreeLifetimeTests {
+    private let runner = TreeRunner()
+    private let lease = Tree.Lease(id: 1)
+
+    @Test func `a lease ends by its own clock, with all keys in one revision`() throws {
+        try runner.send(.grant(lease, seconds: -1))
+        #expect(try runner.send(.grant(lease, seconds: 9)).reason == .leaseExists)
+        for key in ["b", "a", "c"] { try runner.put(key, "", .lease(lease)) }
+        try runner.put("a", "keeps the lease", nil)
+        try runner.put("c", "leaves the lease")
+        #expect(try runner.ask(.keys(of: lease, from: Tree.Key([]))).outcome.page?.count == 2)
+        runner.time = runner.time.advanced(by: .seconds(1_000))
+        try runner.pass(seconds: 2)
+        try runner.send(.keepAlive([lease]))
+        try runner.pass(seconds: 2)
+        #expect(
+            try runner.ask(.leases(from: lease, limit: 1)).outcome
+                == .leases([Tree.LeaseState(lease: lease, seconds: 2, secondsLeft: 0)]))
+        try runner.pass(seconds: 1)
+        #expect(
+            try runner.changes(from: 7).map { "\($0.revision) \($0.path) \($0.cause)" } == [
+                "7 a expired", "7 b expired",
+            ])
+        #expect(try runner.send(.keepAlive([lease])) == .leases([]))
+        #expect(!runner.isTimerSet, "an idle tree writes nothing")
+    }
+
+    @Test func `an election starts a lease again, but not the time of a key`() throws {
+        try runner.send(.grant(lease, seconds: 3))
+        try runner.put("leased", "", .lease(lease))
+        try runner.put("timed", "", .seconds(3))
+        try runner.pass(seconds: 3)
+        try runner.restart()
+        #expect(try runner.keys() == ["leased", "timed"])
+        runner.term = 2
+        try runner.pass(seconds: 3)
+        #expect(try runner.keys() == ["leased"])
+        try runner.pass(seconds: 1)
+        #expect(try runner.keys() == [])
+    }
+
+    @Test func `many keys expire in bounded steps that follow at once`() throws {
+        for number in 0..<12_000 { try runner.put("\(number)", "", .seconds(1)) }
+        runner.dropsAppends = true
+        try runner.pass(seconds: 2)
+        #expect((7_000..<12_000).contains(runner.tree.records.keys.count))
+        runner.dropsAppends = false
+        try runner.pass(seconds: 1)
+        #expect(try runner.keys() == [])
+    }
+
+    @Test func `a cycle of owners goes in one revision`() throws {
+        try runner.run(
+            .put("/a", "", .whileExists("/b")), .put("/b", "", .whileExists("/a")), .put("/c", "", .whileExists("/b")))
+        try runner.run(.remove(.key("/a")))
+        #expect(
+            try runner.changes(from: 3).map(\.cause) == [.deleted, .ownerGone, .ownerGone] && runner.tree.revision == 3)
+    }
+
+    @Test func `a trigger has one holder, and its position makes no revision`() throws {
+        let (other, position) = (Tree.Lease(id: 2), Tree.Position(revision: 2, place: 1))
+        for each in [lease, other] { try runner.send(.grant(each, seconds: 9)) }
+        #expect(try runner.send(.claimTrigger("t", lease)) == .position(Tree.Position(revision: 2)))
+        #expect(try runner.send(.claimTrigger("t", other)).reason == .triggerTaken)
+        try runner.send(.moveTrigger("t", lease, to: position))
+        try runner.send(.revoke(lease))
+        try runner.restart()
+        #expect(try runner.send(.moveTrigger("t", lease, to: position.next)).reason == .leaseNotFound)
+        #expect(try runner.send(.claimTrigger("t", other)) == .position(position) && runner.tree.revision == 1)
+        try runner.send(.raiseRevision(9))
+        #expect(runner.tree.overview.contains(NamedValue("tree_compacted_triggers", 1)))
+    }
+}

@@ -1,0 +1,48 @@
+import FlotillaMachine
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaMachines
+
+struct WatchHubTests {
+    private let runner = TreeRunner()
+    private let start = Tree.Position(revision: 2)
+
+    private func poll(_ hub: inout WatchHub) throws -> [Int] {
+        let request = hub.request()
+        return hub.receive(try runner.ask(.changes(try #require(request)))).woken
+    }
+
+    @Test func `a change wakes only its own watches among thousands`() throws {
+        var hub = WatchHub(after: 1)
+        let single = (0..<2_000).map { hub.add([.key("\($0)")], from: start, wantsProgress: false) }
+        let wide = hub.add([Tree.KeyRange(prefix: Array("1".utf8))], from: start, wantsProgress: false)
+        for number in try poll(&hub) { #expect(hub.next(for: number) == .wait) }
+        for key in ["1777", "55", "55x"] { try runner.put(key) }
+        #expect(try poll(&hub) == [single[55], single[1_777], wide])
+    }
+
+    @Test func `a watch that does not read holds no more than the shared buffer`() throws {
+        var hub = WatchHub(after: 1, bufferLimit: 2_000)
+        let slow = hub.add([.all], from: start, wantsProgress: false)
+        for _ in 0..<100 {
+            try runner.put("a")
+            #expect(try poll(&hub) == [slow] && hub.bufferBytes <= 2_000)
+        }
+        #expect(hub.next(for: slow) == .fetch(Tree.ChangeRequest(from: start, in: [.all])))
+    }
+
+    @Test func `the pace slows down under load, and leaves a member that is behind`() {
+        var pace = WatchPace()
+        for index in 1...9 {
+            pace.answered(at: LogIndex(UInt64(index)), hasNews: false, hasMore: false, now: .milliseconds(index))
+        }
+        #expect(
+            pace.step == WatchPace.Step(pause: .milliseconds(50), consistency: .local, after: AppliedEntry(index: 10)))
+        pace.failed()
+        #expect(pace.step.consistency == .consistent)
+        pace.answered(at: 20, hasNews: true, hasMore: false, now: .seconds(6))
+        #expect(pace.step == WatchPace.Step(pause: .zero, consistency: .leader, after: AppliedEntry(index: 21)))
+    }
+}
