@@ -27,6 +27,10 @@ extension KeyValue.Item: ByteContent {
     public var content: ByteBuffer { value }
 }
 
+extension Tree.Item: ByteContent {
+    public var content: ByteBuffer { value }
+}
+
 extension KeyValue.Key {
     /// The key as text; what is no UTF-8 shows as replacement characters.
     public var string: String { String(decoding: bytes, as: UTF8.self) }

@@ -137,7 +137,7 @@ extension ClusterClient where Machine == KeyValue {
 
 extension KeyValue.Key {
     /// What an application gives as a key.
-    fileprivate init(of key: some ByteConvertible) { self.init(Array(key.byteBuffer.readableBytesView)) }
+    init(of key: some ByteConvertible) { self.init(Array(key.byteBuffer.readableBytesView)) }
 }
 
 extension KeyValue.Reply {

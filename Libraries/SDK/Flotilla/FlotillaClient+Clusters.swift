@@ -11,6 +11,9 @@ extension FlotillaClient {
     /// - Throws: `NameError` for a text that is no name of a cluster; so do the others.
     public func keyValue(_ name: String) throws -> ClusterClient<KeyValue> { try cluster(name, machine: "kv") }
 
+    /// A cluster that is a tree.
+    public func tree(_ name: String) throws -> ClusterClient<Tree> { try cluster(name, machine: Tree.registryName) }
+
     /// A cluster that counts.
     public func counter(_ name: String) throws -> ClusterClient<Counter> { try cluster(name, machine: "counter") }
 
@@ -52,7 +55,7 @@ extension FlotillaClient {
         _ name: ClusterName, running machine: String?
     ) -> ClusterClient<Machine> {
         var cluster = cluster(name, running: machine, of: Machine.self)
-        cluster.observer = companion("telemetry") { Telemetry() }.observer()
+        cluster.observer = telemetry.observer()
         return cluster
     }
 }

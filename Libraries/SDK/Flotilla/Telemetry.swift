@@ -33,6 +33,15 @@ final class Telemetry: Sendable {
         tracer == nil && metrics == nil ? nil : Observer(telemetry: self, operation: nil)
     }
 
+    /// Counts a watch that has fallen behind the history of its tree.
+    func countCompactedWatch(of cluster: ClusterName) {
+        guard let metrics else { return }
+        Counter(
+            label: "flotilla_client_compacted_watches_total", dimensions: [("cluster", cluster.description)],
+            factory: metrics
+        ).increment()
+    }
+
     /// Begins an operation.
     fileprivate func begin(_ operation: String, on cluster: ClusterName) -> Observed {
         let span = tracer?.startSpan("\(operation) \(cluster)", ofKind: .client)
@@ -91,6 +100,10 @@ private struct Observed: ObservedOperation {
         span?.end()
         telemetry.record(.now - start, of: operation, error: kind ?? "")
     }
+}
+
+extension FlotillaClient {
+    var telemetry: Telemetry { companion("telemetry") { Telemetry() } }
 }
 
 extension ClusterClient {

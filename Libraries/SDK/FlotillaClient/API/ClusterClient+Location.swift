@@ -38,6 +38,11 @@ extension ClusterClient {
             .noLeader, "no leader of \(name) was known before the deadline: \(try await reasons(of: answers))")
     }
 
+    /// The identity of the cluster that the client has found under the name.
+    package func knownIdentity() async throws(FlotillaError) -> ClusterID? {
+        try await client.onLoop { [name] core, complete in complete(.success(core.cluster(name).located?.cluster)) }
+    }
+
     /// Whether the client knows no other cluster than this one by the name.
     private func mayBeKnown(_ cluster: ClusterID) async throws(FlotillaError) -> Bool {
         try await client.onLoop { [name] core, complete in

@@ -120,7 +120,7 @@ extension ClientCore {
             let termBefore = cluster.term
             let homeBefore = homeMember(of: cluster)?.uid
             let machineBefore = cluster.located?.machine
-            let namesLeader = cluster.adopt(located, from: address)
+            let namesLeader = cluster.adopt(located, from: address, home: configuration.home)
             if cluster.located?.machine != machineBefore { rejectForOtherMachine(of: cluster) }
             if let node = cluster.node, namesLeader, located.leader == located.local,
                 !located.configuration.members.contains(where: { $0.id.node == node })

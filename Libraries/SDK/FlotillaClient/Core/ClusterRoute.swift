@@ -64,7 +64,7 @@ final class ClusterRoute {
     /// How many answers with an earlier term have come since a leader last answered a command or query.
     var earlierAnswers = 0
     private static let earlierAnswersMax = 8
-    /// The server that local queries go to.
+    /// The server that local queries go to: the one on the client's own node, or else the first that has answered.
     var local: Target?
     var leaderWaiters: [LeaderWaiter] = []
     /// The next round of questions where the cluster is; `nil` if the client is not looking for it.
@@ -138,7 +138,7 @@ final class ClusterRoute {
     /// Stores what a node has answered about the cluster.
     ///
     /// - Returns: whether the answer names a leader, and that is not older than the known one.
-    func adopt(_ answer: Located, from address: NodeAddress) -> Bool {
+    func adopt(_ answer: Located, from address: NodeAddress, home: NodeName?) -> Bool {
         addressesWithoutMember.remove(address)
         if let located, located.cluster != answer.cluster {
             // The cluster was deleted and started again under its name. Nothing known about the old one is true for the
@@ -149,7 +149,9 @@ final class ClusterRoute {
         }
         if located?.cluster != answer.cluster { addressesDisowning = [] }
         // A server that was removed is no member. It answers too, but its state never changes again.
-        if local == nil, let member = answer.configuration.member(answer.local), node == nil || node == member.id.node {
+        if let member = answer.configuration.member(answer.local), node == nil || node == member.id.node,
+            local == nil || member.id.node == home
+        {
             local = Target(uid: member.uid, id: member.id, address: address)
         }
         if answer.term < term {

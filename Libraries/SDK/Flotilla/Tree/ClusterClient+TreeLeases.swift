@@ -1,0 +1,125 @@
+import FlotillaClient
+import FlotillaMachines
+import FlotillaWire
+
+/// A lease has ended, or may have, before the work under it did.
+public struct LeaseLost: Error, Equatable, CustomStringConvertible {
+    public let lease: Tree.Lease
+
+    public var description: String { "lease \(lease.id) was lost" }
+}
+
+extension ClusterClient where Machine == Tree {
+    /// Runs work while it keeps a lease alive. Afterwards it revokes the lease, which deletes the keys that were put with it.
+    ///
+    /// If no renewal is confirmed for 4/5 of the duration, or the client is shut down, the work is cancelled.
+    ///
+    /// - Parameter duration: for how long the keys outlive this process. It is rounded up to whole seconds, and at least 2.
+    /// - Throws: what `work` throws; `LeaseLost`; `FlotillaError` if no lease was granted.
+    @discardableResult
+    public func withLease<Value: Sendable>(
+        _ duration: Duration, _ work: @escaping @Sendable (Tree.Lease) async throws -> Value
+    ) async throws -> Value {
+        try await HeldLease.grant(duration, by: self).run(work)
+    }
+}
+
+/// A lease that a task keeps alive.
+struct HeldLease: Sendable {
+    let tree: ClusterClient<Tree>
+    let lease: Tree.Lease
+    private let duration: Duration
+    /// When the grant was sent.
+    private let start = ContinuousClock.now
+
+    private init(_ wanted: Duration, of tree: ClusterClient<Tree>) {
+        let (whole, fraction) = wanted.components
+        self.tree = tree
+        lease = Tree.Lease(id: .random(in: 1 ... .max))
+        duration = .seconds(max(2, min(whole, .max - 1) + (fraction > 0 ? 1 : 0)))
+    }
+
+    static func grant(_ duration: Duration, by tree: ClusterClient<Tree>) async throws -> HeldLease {
+        let deadline = tree.deadline(after: nil)
+        while true {
+            let held = HeldLease(duration, of: tree)
+            if try await held.begin(by: deadline) { return held }
+        }
+    }
+
+    /// A grant that has waited for an election may be nearly over. It has no keys then, and ends by itself.
+    ///
+    /// - Returns: whether the lease is fresh enough for work.
+    private func begin(by deadline: ContinuousClock.Instant) async throws -> Bool {
+        guard .now < deadline else { throw FlotillaError(.timeout, "each grant has taken more than half of the lease") }
+        try await tree.send(.grant(lease, seconds: duration.components.seconds), as: "grant", deadline.timeLeft)
+        return .now < start + duration / 2
+    }
+
+    func run<Value: Sendable>(_ work: @escaping @Sendable (Tree.Lease) async throws -> Value) async throws -> Value {
+        let stop = Signal()
+        let result: Result<Value, any Error>? = await tree.holdingSession(stop: stop.raise) {
+            let result = await race(work, until: stop)
+            guard await revoke(isInHurry: result == nil || Task.isCancelled), let result else {
+                return .failure(LeaseLost(lease: lease))
+            }
+            return result
+        }
+        guard let result else { throw FlotillaError.clientWasShutDown }
+        return try result.get()
+    }
+
+    /// Runs the work to its end.
+    ///
+    /// - Returns: `nil` if it was cancelled because the lease was lost.
+    private func race<Value: Sendable>(
+        _ work: @escaping @Sendable (Tree.Lease) async throws -> Value, until stop: Signal
+    ) async -> Result<Value, any Error>? {
+        // Renewals go on while cancelled work cleans up, so they have a task of their own.
+        let renewals = Task {
+            await keepAlive()
+            stop.raise()
+        }
+        defer { renewals.cancel() }
+        return await withTaskGroup(of: Result<Value, any Error>?.self) { group in
+            group.addTask {
+                do { return .success(try await work(lease)) } catch { return .failure(error) }
+            }
+            group.addTask {
+                await stop.wait()
+                return nil
+            }
+            defer { group.cancelAll() }
+            for await result in group where result != nil || !Task.isCancelled { return result }
+            return nil
+        }
+    }
+
+    /// Returns when the lease is no longer certain, or the task is cancelled.
+    private func keepAlive() async {
+        var (certainUntil, next) = (start + duration * 0.8, start + duration / 4)
+        // The sleep fails only if the task is cancelled.
+        while (try? await Task.sleep(until: min(next, certainUntil))) != nil, .now < certainUntil {
+            let sent = ContinuousClock.now
+            // Whatever has failed, it retries for as long as the lease is certain.
+            guard
+                let reply = try? await tree.send(
+                    .keepAlive([lease]), as: "keepAlive", min(certainUntil.timeLeft, .seconds(60)))
+            else {
+                next = .now + .milliseconds(100)
+                continue
+            }
+            if reply.outcome == .leases([]) { return }
+            (certainUntil, next) = (sent + duration * 0.8, sent + duration / 4)
+        }
+    }
+
+    /// - Returns: `false` if the lease had ended before.
+    private func revoke(isInHurry: Bool) async -> Bool {
+        // In a task of its own, since this one may be cancelled. If it fails, the lease ends by itself.
+        let reply = try? await Task {
+            try await tree.attempt(.revoke(lease), as: "revoke", isInHurry ? .seconds(1) : nil)
+        }.value
+        return reply?.refusal == nil
+    }
+}

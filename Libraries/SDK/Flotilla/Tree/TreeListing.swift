@@ -1,0 +1,63 @@
+import FlotillaClient
+import FlotillaMachines
+import FlotillaWire
+
+/// Items of one revision, which are read a page at a time. It throws `compacted` if that revision is dropped meanwhile.
+public struct TreeListing: AsyncSequence, Sendable {
+    let timeout: Duration?
+    let makePages: @Sendable () throws -> TreePages
+
+    /// Reads the items one after the other.
+    public struct Iterator: AsyncIteratorProtocol {
+        fileprivate let listing: TreeListing
+        fileprivate var pages: TreePages?
+        fileprivate var items: ArraySlice<Tree.Item> = []
+
+        public mutating func next() async throws -> Tree.Item? {
+            if pages == nil { pages = try listing.makePages() }
+            let timeout = listing.timeout
+            while items.isEmpty, let page = try await pages?.next(timeout) { items = page.items[...] }
+            return items.popFirst()
+        }
+    }
+
+    public func makeAsyncIterator() -> Iterator { Iterator(listing: self) }
+}
+
+/// Reads a selection page by page. The first answer fixes the revision.
+struct TreePages: Sendable {
+    private let tree: ClusterClient<Tree>
+    private let filter: TreePattern?
+    private let content: Tree.Read.Content
+    private let pageLimit: Int
+    private var unread: [Tree.KeyRange]
+    /// 0 until it is fixed.
+    private(set) var revision: Int64
+    var branchOffset: Int?
+
+    init(
+        of tree: ClusterClient<Tree>, _ selection: TreeSelection, _ content: Tree.Read.Content = .values,
+        at revision: Int64 = 0, pageLimit: Int = 0
+    ) {
+        (self.tree, self.content, self.revision, self.pageLimit) = (tree, content, revision, pageLimit)
+        (filter, unread) = (selection.filter, selection.ranges)
+    }
+
+    /// The next page, which may be empty; `nil` after the last.
+    mutating func next(_ timeout: Duration?) async throws -> Tree.Page? {
+        guard let range = unread.first else { return nil }
+        var read = Tree.Read(range, content, at: revision, limit: pageLimit)
+        read.pattern = filter
+        read.branchOffset = branchOffset
+        let reply = try await tree.read(.page(read), as: content == .count ? "count" : "list", .consistent, timeout)
+        var page = try reply.outcome.asPage()
+        if revision == 0 { revision = reply.revision }
+        let next = page.isCut ? page.items.last.flatMap { Tree.KeyRange($0.key).end } : page.next
+        if let next { unread[0].start = next } else { unread.removeFirst() }
+        if let filter {
+            page.items.removeAll { $0.key.bytes.count > Tree.Limits.pathBytes && !filter.matches($0.path) }
+            page.count = page.items.count
+        }
+        return page
+    }
+}

@@ -1,0 +1,128 @@
+import FlotillaClient
+import FlotillaMachines
+import FlotillaWire
+import NIOCore
+
+/// One attempt of a transaction. It reads at one revision, and sees its own writes.
+///
+/// An item that it has put has 0 as its version and its revisions. Owned keys go with their owner only at the commit.
+public final class TreeTransaction {
+    private let tree: ClusterClient<Tree>
+    private let deadline: ContinuousClock.Instant
+    /// 0 until the first read.
+    private var revision: Int64 = 0
+    private var conditions: [Tree.KeyRange: Tree.Condition] = [:]
+    /// The last write of each key, in the order of the first ones.
+    private var writes: [Tree.Operation] = []
+    private var places: [Tree.Key: Int] = [:]
+    /// Whether its revision was compacted while it read.
+    fileprivate var isOutdated = false
+    fileprivate var isOver = false
+
+    fileprivate init(of tree: ClusterClient<Tree>, deadline: ContinuousClock.Instant) {
+        self.tree = tree
+        self.deadline = deadline
+    }
+
+    /// The item of a path; `nil` if it has no value.
+    nonisolated(nonsending) public func get(_ path: TreePath) async throws -> Tree.Item? {
+        let range = Tree.KeyRange(try path.checkedKey())
+        if let place = places[path.key] { return Tree.Item(uncommitted: writes[place]) }
+        let item = try await read(TreeSelection([range])).first
+        conditions[range] = .number(range, .revision, .equal, item?.revision ?? 0)
+        return item
+    }
+
+    /// The items that match, in the order of their keys. Any change of a key that begins with the pattern's text before its
+    /// first wildcard is a conflict.
+    nonisolated(nonsending) public func list(_ pattern: TreePattern) async throws -> [Tree.Item] {
+        let selection = try TreeSelection(pattern)
+        let stored = try await read(selection).filter { places[$0.key] == nil }
+        for range in selection.ranges { conditions[range] = .unchanged(range, since: revision) }
+        let own = writes.compactMap(Tree.Item.init(uncommitted:)).filter { selection.contains($0.key) }
+        return (stored + own).sorted { $0.key < $1.key }
+    }
+
+    nonisolated(nonsending) private func read(_ selection: TreeSelection) async throws -> [Tree.Item] {
+        var pages = TreePages(of: tree, selection, at: revision)
+        var items: [Tree.Item] = []
+        do {
+            while let page = try await pages.next(deadline.timeLeft) { items += page.items }
+        } catch let error as FlotillaError where error.code == .compacted {
+            isOutdated = true
+            throw error
+        }
+        // Tasks of one actor may read at the same time. All must use the revision of the first answer.
+        if revision != 0, revision != pages.revision { return try await read(selection) }
+        revision = pages.revision
+        return items
+    }
+
+    /// Stores a value at the commit.
+    public func put(_ path: TreePath, _ value: some ByteConvertible, lifetime: Tree.Lifetime = .forever) throws {
+        try write(Tree.Put(try path.checkedKey(), value.byteBuffer, lifetime: lifetime))
+    }
+
+    /// Stores a value as JSON at the commit.
+    public func put(_ path: TreePath, json value: some Encodable, lifetime: Tree.Lifetime = .forever) throws {
+        try put(path, ByteBuffer(json: value), lifetime: lifetime)
+    }
+
+    /// Deletes the value of a path at the commit.
+    public func delete(_ path: TreePath) throws {
+        try write(.delete(Tree.Delete(Tree.KeyRange(try path.checkedKey()))), of: path.key)
+    }
+
+    func write(_ put: Tree.Put) throws { try write(.put(put), of: put.key) }
+
+    private func write(_ operation: Tree.Operation, of key: Tree.Key) throws(FlotillaError) {
+        guard !isOver else { throw FlotillaError(.invalidArgument, "the transaction has ended") }
+        do { try operation.check() } catch { throw FlotillaError(error) }
+        if let place = places[key] { return writes[place] = operation }
+        places[key] = writes.count
+        writes.append(operation)
+    }
+
+    /// - Returns: `false` after a conflict.
+    nonisolated(nonsending) fileprivate func commit() async throws -> Bool {
+        isOver = true
+        guard !isOutdated, !writes.isEmpty else { return !isOutdated }
+        // A commit without time would have an unknown outcome.
+        guard deadline > .now else { throw FlotillaError(.timeout, "the deadline has passed before the commit") }
+        let commit = Tree.Transaction(if: Array(conditions.values), then: writes)
+        return try await tree.send(.perform(.transaction(commit)), as: "commit", deadline.timeLeft).outcome.hasSucceeded
+    }
+}
+
+extension ClusterClient where Machine == Tree {
+    /// Reads and writes several paths as if nobody else used the tree meanwhile. All writes share one revision.
+    ///
+    /// The closure runs again if others have changed what it has read, so it should have no other effects. If it throws,
+    /// nothing is written.
+    ///
+    /// - Parameter timeout: bounds all attempts together.
+    /// - Throws: what the closure throws. `FlotillaError` with `timeout` if each attempt had a conflict. If the error's `fate`
+    ///   is `unknown`, the last attempt may be committed.
+    @discardableResult
+    nonisolated(nonsending) public func transaction<Value>(
+        timeout: Duration? = nil, _ body: nonisolated(nonsending) (TreeTransaction) async throws -> Value
+    ) async throws -> Value {
+        let deadline = deadline(after: timeout)
+        var longestPause = Duration.milliseconds(2)
+        while true {
+            let attempt = TreeTransaction(of: self, deadline: deadline)
+            defer { attempt.isOver = true }
+            do {
+                let value = try await body(attempt)
+                if try await attempt.commit() { return value }
+            } catch {
+                guard attempt.isOutdated else { throw error }
+            }
+            guard .now + longestPause < deadline else {
+                throw FlotillaError(.timeout, "each attempt of the transaction had a conflict until the deadline")
+            }
+            try await Task.sleep(for: longestPause * Double.random(in: 0...1))
+            longestPause = min(longestPause * 2, .milliseconds(200))
+        }
+    }
+}

@@ -1,0 +1,84 @@
+import FlotillaClient
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaWire
+import ServiceLifecycle
+
+/// Sends the queries by which a client follows a cluster, through elections and lost connections.
+struct ClusterFollower<Machine: StateMachine>: Sendable {
+    private var cluster: ClusterClient<Machine>
+    private var identity: ClusterID?
+    private var pace = WatchPace()
+    private let start = ContinuousClock.now
+    private var last: (server: ServerUID, index: LogIndex)?
+
+    /// - Parameter identity: the cluster that is meant; `nil` for the first that answers.
+    init(of cluster: ClusterClient<Machine>, identity: ClusterID? = nil) {
+        self.cluster = cluster
+        self.identity = identity
+        // These queries wait by design, so their times and timeouts would spoil the application's metrics.
+        self.cluster.observer = nil
+    }
+
+    /// Asks once. Call `note` after each answer.
+    ///
+    /// - Returns: `nil` if there was no answer, and asking again may help.
+    mutating func ask(_ query: Machine.Query) async throws -> Machine.Answer? {
+        let step = pace.step
+        if step.pause > .zero { try await Task.sleep(for: step.pause) }
+        do {
+            let result = try await cluster.ask(
+                query, consistency: step.consistency, after: step.after, timeout: WatchPace.patience)
+            if result.server != last?.server { identity = try await cluster.confirm(identity) }
+            last = (result.server, result.index)
+            return result.answer
+        } catch let error as FlotillaError where error.isWorthWaiting {
+            pace.failed()
+            return nil
+        }
+    }
+
+    mutating func note(hasNews: Bool, hasMore: Bool = false) {
+        pace.answered(at: last?.index ?? .zero, hasNews: hasNews, hasMore: hasMore, now: .now - start)
+    }
+}
+
+extension ClusterClient {
+    /// Returns the identity of the cluster that has just answered, and throws if another one was expected.
+    @discardableResult
+    func confirm(_ expected: ClusterID?) async throws(FlotillaError) -> ClusterID? {
+        let found = try await knownIdentity()
+        guard expected == nil || found == expected else {
+            throw FlotillaError(.deleted, "cluster \(name) was replaced by another one of its name")
+        }
+        return found
+    }
+}
+
+extension FlotillaError {
+    /// Whether a call without a deadline retries.
+    var isWorthWaiting: Bool {
+        mayPass && ![.forbidden, .ambiguousName, .tooLarge, .compacted, .refused, .internalError].contains(code)
+    }
+}
+
+/// Repeats a call for as long as its cluster is out of reach.
+nonisolated(nonsending) func persistently<Value>(
+    _ call: nonisolated(nonsending) () async throws -> Value
+) async throws -> Value {
+    while true {
+        do { return try await call() } catch let error as FlotillaError where error.isWorthWaiting {
+            try await Task.sleep(for: .milliseconds(250))
+        }
+    }
+}
+
+/// Runs work, and cancels it at a graceful shutdown. It returns `nil` then.
+func untilGracefulShutdown<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) async throws -> Value?
+{
+    do { return try await cancelWhenGracefulShutdown(work) } catch is CancellationError
+        where Task.isShuttingDownGracefully && !Task.isCancelled
+    {
+        return nil
+    }
+}

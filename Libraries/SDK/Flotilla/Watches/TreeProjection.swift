@@ -1,0 +1,157 @@
+import FlotillaClient
+import FlotillaMachines
+import FlotillaWire
+import Synchronization
+
+/// A table in this process that follows a part of a tree. It always shows a whole revision, which may be an old one.
+public final class TreeProjection<Value: Sendable>: Sendable {
+    /// The new values of some paths; `nil` for those that have gone.
+    private typealias Updates = [(path: TreePath, value: Result<Value, any Error>?)]
+
+    private struct State {
+        var values: [TreePath: Value] = [:]
+        var unreadable: [TreePath: any Error] = [:]
+        var revision: Int64 = 0
+        var waiters: [Int: Signal] = [:]
+        var lastWaiter = 0
+    }
+
+    private let tree: ClusterClient<Tree>
+    private let selection: TreeSelection
+    private let transform: @Sendable (Tree.Item) throws -> Value
+    private let state = Mutex(State())
+
+    fileprivate init(
+        of tree: ClusterClient<Tree>, _ selection: TreeSelection,
+        _ transform: @escaping @Sendable (Tree.Item) throws -> Value
+    ) {
+        self.tree = tree
+        self.selection = selection
+        self.transform = transform
+    }
+
+    public subscript(path: TreePath) -> Value? { state.withLock { $0.values[path] } }
+
+    /// All values, of one revision.
+    public var values: [TreePath: Value] { state.withLock { $0.values } }
+
+    /// The paths that are missing from `values` because they can't be decoded, each with its error.
+    public var unreadable: [TreePath: any Error] { state.withLock { $0.unreadable } }
+
+    /// The revision that it shows.
+    public var revision: Int64 { state.withLock { $0.revision } }
+
+    /// Waits until it shows a revision or a later one, such as the one that a put has returned.
+    ///
+    /// - Throws: `FlotillaError` with `timeout`; `CancellationError`.
+    public func waitFor(_ wanted: Int64, timeout: Duration? = nil) async throws {
+        let (signal, deadline) = (Signal(), tree.deadline(after: timeout))
+        let number = state.withLock { state in
+            state.lastWaiter += 1
+            state.waiters[state.lastWaiter] = signal
+            return state.lastWaiter
+        }
+        defer { state.withLock { $0.waiters[number] = nil } }
+        guard revision < wanted else { return }
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            group.addTask { [self] in
+                try await Task.sleep(until: deadline)
+                throw FlotillaError(.timeout, "the projection is at revision \(revision), and not at \(wanted)")
+            }
+            group.addTask { [self] in
+                while revision < wanted { guard await signal.wait() else { throw CancellationError() } }
+            }
+            try await group.next()
+            group.cancelAll()
+        }
+    }
+
+    /// Replaces the table with a new listing.
+    fileprivate func load(_ timeout: Duration?) async throws -> WatchCursor {
+        let origin = try await WatchOrigin(of: tree, timeout)
+        var pages = TreePages(of: tree, selection)
+        var updates: Updates = []
+        while let page = try await pages.next(timeout) { updates += page.items.map { ($0.path, decode($0)) } }
+        show(updates, at: pages.revision, replacingAll: true)
+        return WatchCursor(origin, selection, from: Tree.Position(revision: pages.revision + 1), wantsProgress: true)
+    }
+
+    fileprivate func follow(_ first: WatchCursor) async throws -> Never {
+        var cursor: WatchCursor? = first
+        while true {
+            do {
+                if let cursor { try await applyChanges(of: cursor) }
+                cursor = try await persistently { try await load(nil) }
+            } catch let error as FlotillaError where error.code == .compacted {
+                cursor?.leave()
+                cursor = nil
+            }
+        }
+    }
+
+    private func applyChanges(of cursor: WatchCursor) async throws -> Never {
+        var waiting: [Tree.Change] = []
+        while true {
+            let page = try await cursor.next()
+            waiting += page.changes
+            let updates: Updates = waiting.prefix { $0.revision <= page.wholeRevision }.map {
+                ($0.path, $0.new.map(decode))
+            }
+            waiting.removeFirst(updates.count)
+            show(updates, at: page.wholeRevision)
+        }
+    }
+
+    private func decode(_ item: Tree.Item) -> Result<Value, any Error> { Result { try transform(item) } }
+
+    private func show(_ updates: Updates, at revision: Int64, replacingAll: Bool = false) {
+        let waiters = state.withLock { state in
+            if replacingAll { (state.values, state.unreadable) = ([:], [:]) }
+            for (path, value) in updates {
+                switch value {
+                case .success(let value)?: (state.values[path], state.unreadable[path]) = (value, nil)
+                case .failure(let error)?: (state.values[path], state.unreadable[path]) = (nil, error)
+                case nil: (state.values[path], state.unreadable[path]) = (nil, nil)
+                }
+            }
+            state.revision = revision
+            return Array(state.waiters.values)
+        }
+        for waiter in waiters { waiter.raise() }
+    }
+}
+
+extension ClusterClient where Machine == Tree {
+    /// Runs work with a table of the paths that match, whose values are decoded from JSON.
+    @discardableResult
+    public func withProjection<Value: Decodable & Sendable, Output: Sendable>(
+        of pattern: TreePattern, as type: Value.Type, timeout: Duration? = nil,
+        _ work: @escaping @Sendable (TreeProjection<Value>) async throws -> Output
+    ) async throws -> Output {
+        try await withProjection(of: pattern, decoding: { try $0.json(Value.self) }, timeout: timeout, work)
+    }
+
+    /// Runs work with a table of the paths that match. The table is filled before, and follows the tree until the work ends.
+    ///
+    /// - Parameter timeout: bounds each page of the first listing.
+    /// - Throws: what `work` throws. `FlotillaError` if the table can't follow any more, for example because the cluster was
+    ///   deleted; the work is cancelled then.
+    @discardableResult
+    public func withProjection<Value: Sendable, Output: Sendable>(
+        of pattern: TreePattern, decoding transform: @escaping @Sendable (Tree.Item) throws -> Value,
+        timeout: Duration? = nil,
+        _ work: @escaping @Sendable (TreeProjection<Value>) async throws -> Output
+    ) async throws -> Output {
+        let projection = TreeProjection(of: self, try TreeSelection(pattern), transform)
+        let cursor = try await projection.load(timeout)
+        return try await withThrowingTaskGroup(of: Output?.self) { group in
+            group.addTask {
+                do { try await projection.follow(cursor) } catch  where Task.isCancelled { return nil }
+            }
+            group.addTask { .some(try await work(projection)) }
+            defer { group.cancelAll() }
+            for try await case let output? in group { return output }
+            throw CancellationError()
+        }
+    }
+}

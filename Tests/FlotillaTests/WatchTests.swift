@@ -1,0 +1,105 @@
+import Flotilla
+import Logging
+import ServiceLifecycle
+import Testing
+
+/// Watches, projections, triggers and changing answers.
+@Suite(.serialized, .timeLimit(.minutes(2))) struct WatchTests {
+    @Test func `a watch has the items, then each change, and ends with its cluster`() async throws {
+        try await withNode("tree") { _, client in
+            let tree = try client.tree("tree")
+            try await tree.put("/a/oak", "1")
+            var changes = try await tree.watch("/*/oak", startingWithItems: true).makeAsyncIterator()
+            try await tree.put("/a/elm", "")
+            try await tree.put("/a/oak", "2", lifetime: .whileExists("/a/elm"))
+            try await tree.delete("/a/elm")
+            #expect(try await changes.next()?.new?.string == "1")
+            #expect(try await changes.next()?.old?.string == "1")
+            #expect(try await changes.next()?.cause == .ownerGone)
+            try await tree.compact(to: 4)
+            #expect(await failure { _ = try await tree.watch("/**", after: 3) }?.code == .compacted)
+            try await client.deleteCluster("tree")
+            #expect([.deleted, .unknownCluster].contains(await failure { _ = try await changes.next() }?.code))
+        }
+    }
+
+    @Test func `a projection follows, names what it can't read, and lists again after a compaction`() async throws {
+        try await withNode("tree") { _, client in
+            let tree = try client.tree("tree")
+            try await tree.put("/n/a", json: 1)
+            var changes = try await tree.watch("/quiet").makeAsyncIterator()
+            try await tree.withProjection(of: "/n/*", as: Int.self) { numbers in
+                #expect(numbers["/n/a"] == 1)
+                try await tree.put("/n/a", "text")
+                try await numbers.waitFor(tree.put("/elsewhere", ""))
+                #expect(numbers.values.isEmpty && numbers.unreadable["/n/a"] is DecodingError)
+                try await tree.raiseRevision(to: 100)
+                try await numbers.waitFor(tree.put("/n/b", json: 2))
+                #expect(numbers.values == ["/n/b": 2])
+                #expect(await failure { try await numbers.waitFor(999, timeout: .milliseconds(10)) }?.code == .timeout)
+            }
+            #expect(await failure { _ = try await changes.next() }?.code == .compacted)
+        }
+    }
+
+    @Test func `the next process gets the change at which a trigger has failed`() async throws {
+        try await withNode("tree") { _, client in
+            let (tree, notes, lease) = (try client.tree("tree"), Notes(), Tree.Lease(id: 1))
+            for command in [.grant(lease, seconds: 60), .claimTrigger("t", lease), .revoke(lease)] as [Tree.Command] {
+                try await tree.process(command)
+            }
+            try await tree.transaction { tx in for name in ["a", "b", "c"] { try tx.put("/\(name)", "") } }
+            for failing in ["/b", "/c"] as [TreePath] {
+                await #expect(throws: TooLate.self) {
+                    try await tree.trigger(named: "t", on: "/**") { change in
+                        notes.add("\(change.path)")
+                        if change.path == failing { throw TooLate(description: "") }
+                    }
+                }
+            }
+            #expect(notes.all == ["/a", "/b", "/b", "/c"])
+            try await tree.raiseRevision(to: 100)
+            #expect(await failure { try await tree.trigger(named: "t", on: "/**") { _ in } }?.code == .compacted)
+            #expect(try await tree.deleteTrigger(named: "t"))
+        }
+    }
+
+    @Test func `any machine gives its answer again when that differs`() async throws {
+        try await withNode("counter") { _, client in
+            let counter = try client.counter("counter")
+            var answers = counter.answers(to: Nothing()).makeAsyncIterator()
+            #expect(try await answers.next() == 0)
+            let next = Task { [answers] in
+                var answers = answers
+                return try await answers.next()
+            }
+            for amount in [0, 0, 5] { try await counter.add(amount) }
+            #expect(try await next.value == 5)
+        }
+    }
+
+    private struct Loop: Service {
+        let body: @Sendable () async throws -> Void
+        func run() async throws { try await body() }
+    }
+
+    @Test func `watches end at a graceful shutdown, and when they are cancelled`() async throws {
+        try await withNode("tree") { _, client in
+            let (tree, notes) = (try client.tree("tree"), Notes())
+            let loops = [
+                Loop { for try await _ in try await tree.watch("/**") { notes.add("watch") } },
+                Loop { for try await _ in tree.answers(to: .revision) { notes.add("answers") } },
+                Loop { try await tree.trigger(named: "t", on: "/**") { _ in notes.add("trigger") } },
+            ]
+            let group = ServiceGroup(
+                services: loops, logger: Logger(label: "services", factory: { _ in SwiftLogNoOpLogHandler() }))
+            async let running: Void = group.run()
+            let alone = Task { for try await _ in try await tree.watch("/**") { notes.add("alone") } }
+            try await eventually("all have begun") { try await tree.put("/a", "") > 0 && Set(notes.all).count == 4 }
+            await group.triggerGracefulShutdown()
+            try await running
+            alone.cancel()
+            await #expect(throws: CancellationError.self) { try await alone.value }
+        }
+    }
+}
