@@ -25,6 +25,9 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case finalAnswer = "what is reported as gone stays gone"
         case forgottenNode = "a forgotten node serves nothing"
         case separateFleets = "two fleets stay apart"
+        case serializable = "transactions are serializable"
+        case watch = "a watch has each change once and in order"
+        case earlyExpiry = "no lease ends early"
         case bound = "disk and memory have a bound"
     }
 

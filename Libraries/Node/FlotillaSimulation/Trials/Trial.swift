@@ -54,6 +54,7 @@ package struct Trial: Equatable, Sendable {
         case stoppedMembers = "a cluster is deleted while members are stopped"
         case secondFleet = "a node of another fleet has the name and the address of a known one"
         case churn = "values are overwritten and deleted beside a member that is full, slow or gone"
+        case tree = "a tree has transactions, watches and leases while leaders change and clocks jump"
 
         /// The name of the kind on the command line.
         package var name: String { "\(self)" }
@@ -136,8 +137,11 @@ package struct Trial: Equatable, Sendable {
         let forFleets = draw(from: kindsForFleets, perMille: 450, &random)
         random = Randomness.of("trial of churn", seed: seed)
         let forChurn = draw(from: [.churn], perMille: 80, &random)
+        random = Randomness.of("trial of trees", seed: seed)
+        let forTrees = draw(from: [.tree], perMille: 120, &random)
         return [
-            forChurn, forCarrying, forClients, forMembers, forHandovers, forRepairs, forDisks, forOperators, forLocks,
+            forTrees, forChurn, forCarrying, forClients, forMembers, forHandovers, forRepairs, forDisks, forOperators,
+            forLocks,
             forTransfers, forRivals, forFeatures, forFleets,
         ].flatMap(\.self)
     }

@@ -111,15 +111,17 @@ final class TrialClient: ClientConnectionOwner {
         query(server, on: node, consistency) { ClientWork.get(key: key).encode(into: &$0) }
     }
 
-    private func query(
-        _ server: ServerUID, on node: Int, _ consistency: QueryConsistency, _ encode: (inout ByteBuffer) -> Void
+    /// Sends any query to a server.
+    func query(
+        _ server: ServerUID, on node: Int, _ consistency: QueryConsistency, after entry: AppliedEntry? = nil,
+        _ encode: (inout ByteBuffer) -> Void
     ) -> UInt64 {
         send(to: node) { buffer, number in
             if consistency == .consistent, world.checker.finalAnswers.isDeleted(server) { afterDeletion.insert(number) }
             buffer.writeFrame(.queries) { buffer in
                 let start = buffer.writerIndex
                 QueryBatch.begin(target: server, consistency: consistency, into: &buffer)
-                QueryBatch.append(correlation: number, into: &buffer, encode)
+                QueryBatch.append(correlation: number, after: entry, into: &buffer, encode)
                 QueryBatch.setCount(1, from: start, in: &buffer)
             }
         }

@@ -76,6 +76,7 @@ extension World {
         case .damagedMembers: tryDamagedMembers(nodes, trialClient, &random)
         case .stoppedMembers: tryStoppedMembers(nodes, trialClient, &random)
         case .secondFleet: trySecondFleet(nodes, trialClient, &random)
+        case .tree: tryTree(nodes, trialClient, &random)
         case .churn: tryChurn(nodes, trialClient, &random)
         }
     }
