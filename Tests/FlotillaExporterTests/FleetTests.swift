@@ -87,6 +87,18 @@ private enum Sample {
         return Set(text.split(separator: "\n").map(String.init))
     }
 
+    @Test func `a tree that fills up is named`() throws {
+        var tree = try Sample.server("a", on: "n1", state: "leader")
+        tree.values += [
+            NamedValue("tree_live_bytes", 70), NamedValue("tree_history_bytes", 5), NamedValue("tree_max_bytes", 100),
+        ]
+        #expect(
+            lines(Fleet(nodes: [try Sample.node("n1", [tree])])).filter { $0.hasPrefix("flotilla_tree_") }.sorted() == [
+                "flotilla_tree_compacted_triggers{node=\"n1\"} 0",
+                "flotilla_tree_used_ratio{node=\"n1\",cluster=\"a\"} 0.75",
+            ])
+    }
+
     @Test func `a slow machine is named, and a node without one shows 0`() throws {
         var slow = try Sample.server("a", on: "n1", state: "leader")
         slow.values.append(NamedValue("slow_machine_nanoseconds", 1_500_000))

@@ -201,6 +201,22 @@ tests:
           - {labels: '{alertname="FlotillaSlowMachine", cluster="hall", node="n1"}', value: 1}
       - {expr: 'ALERTS', eval_time: 12m, exp_samples: []}
 
+  - name: trees
+    interval: 10s
+    input_series:
+      - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
+      - {series: 'flotilla_tree_used_ratio{node="n1", cluster="full"}', values: '0.95x60 stale'}
+      - {series: 'flotilla_tree_used_ratio{node="n1", cluster="busy"}', values: '0.75x200'}
+      - {series: 'flotilla_tree_compacted_triggers{node="n1", cluster="busy"}', values: '1x60 stale'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="FlotillaTreeFilling", cluster="full"}', value: 1}
+          - {labels: '{alertname="FlotillaTriggerBehind", cluster="busy"}', value: 1}
+      - {expr: 'ALERTS', eval_time: 12m, exp_samples: []}
+
   - name: disks
     interval: 10s
     input_series:

@@ -140,6 +140,22 @@ groups:
           description: >-
             It uses more than a tenth of the node's time, and the other clusters of the node wait for it. Make the machine
             faster, or move the cluster to nodes of its own.
+      - alert: FlotillaTreeFilling
+        expr: max by (cluster) (flotilla_tree_used_ratio) > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillatreefilling
+          summary: "The tree {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its max-bytes"
+          description: At the limit it refuses puts. Delete keys, or compact its history.
+      - alert: FlotillaTriggerBehind
+        expr: max by (cluster) (flotilla_tree_compacted_triggers) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillatriggerbehind
+          summary: "{{ $value }} triggers of {{ $labels.cluster }} have fallen behind its history"
+          description: They may have missed changes. Check whether any process runs them.
       - alert: FlotillaCommandsRefused
         expr: rate(flotilla_busy_rejections_total[5m]) > 0
         for: 5m

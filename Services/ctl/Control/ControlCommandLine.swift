@@ -70,7 +70,8 @@ struct FlotillaCommand: ParsableCommand {
             ClusterCommand.self, MemberCommand.self, ServerCommand.self, NodeCommand.self,
             UpgradeCommand.self, StoreCommand.self, LeaderCommand.self, TransferLeadershipCommand.self,
             TriggerElectionCommand.self, SnapshotCommand.self, PutCommand.self, GetCommand.self, DeleteCommand.self,
-            ListCommand.self, CounterCommand.self, QueueCommand.self, LockCommand.self, ImportCommand.self,
+            ListCommand.self, WatchCommand.self, TreeCommand.self, HistoryCommand.self,
+            CounterCommand.self, QueueCommand.self, LockCommand.self, ImportCommand.self,
             ExportCommand.self, RebalanceCommand.self, OverviewCommand.self, BenchCommand.self,
             DoctorCommand.self, CertsCommand.self,
         ])

@@ -2,6 +2,7 @@ import ArgumentParser
 import FlotillaClient
 import FlotillaCommandLine
 import FlotillaMachine
+import FlotillaMachines
 import FlotillaText
 import FlotillaWire
 import NIOCore
@@ -175,11 +176,21 @@ struct GlobalOptions: ParsableArguments {
         _ client: FlotillaClient, _ machine: String, of type: Machine.Type = Machine.self,
         named name: ClusterName? = nil
     ) async throws -> ClusterClient<Machine> {
-        let cluster = client.cluster(try name ?? clusterName(), of: type)
+        _ = try await self.machine(client, among: [machine], named: name)
+        return client.cluster(try name ?? clusterName(), of: type)
+    }
+
+    /// Returns the machine of the cluster `name`, or of that of the options. Throws unless it is one of `machines`.
+    func machine(
+        _ client: FlotillaClient, among machines: [String], named name: ClusterName? = nil
+    ) async throws -> String {
+        // Finding a cluster does not depend on the type.
+        let cluster = client.cluster(try name ?? clusterName(), of: KeyValue.self)
+        let machine = machines[0]
         var failure: ControlFailure
         do {
             let located = try await cluster.location()
-            if located.machine == machine { return cluster }
+            if machines.contains(located.machine) { return located.machine }
             failure = ControlFailure(
                 ControlFailure.refused,
                 "cluster '\(cluster.name)' runs the machine '\(located.machine)'; this command needs '\(machine)'")

@@ -74,6 +74,27 @@ struct FleetMetrics {
         }
     }
 
+    /// The ten trees of a node that are worst off. A healthy node has one series of each kind, with 0.
+    private func addTrees(of overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText) {
+        func addWorst(_ name: String, _ help: String, above floor: Double, _ value: (NodeOverview.Server) -> Double) {
+            let worst = overview.servers.map { ("\($0.cluster)", value($0)) }.filter { $0.1 > floor }.sorted {
+                $0.1 > $1.1
+            }
+            if worst.isEmpty { text.add(name, .gauge, help, [label], 0) }
+            for (cluster, value) in worst.prefix(10) {
+                text.add(name, .gauge, help, [label, ("cluster", cluster)], value)
+            }
+        }
+        addWorst("flotilla_tree_used_ratio", "The share of max-bytes that a tree uses, if above half.", above: 0.5) {
+            server in
+            let used = Double(server["tree_live_bytes"] ?? 0) + Double(server["tree_history_bytes"] ?? 0)
+            return used / Double(max(1, server["tree_max_bytes"] ?? 1))
+        }
+        addWorst("flotilla_tree_compacted_triggers", MetricHelp.text(for: "tree_compacted_triggers"), above: 0) {
+            Double($0["tree_compacted_triggers"] ?? 0)
+        }
+    }
+
     private func addServers(
         of node: Fleet.Node, _ overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText
     ) {
@@ -84,6 +105,7 @@ struct FleetMetrics {
                 Double(overview.servers.count { $0.state == state }))
         }
         addSlowMachines(of: overview, label, to: &text)
+        addTrees(of: overview, label, to: &text)
         var sums = node.retired
         var behind: UInt64 = 0
         for server in overview.servers {

@@ -101,6 +101,15 @@ enum MetricHelp {
         "members": "Members of the cluster.",
         "voters": "Members of the cluster that vote.",
         "queue_refused_messages_total": "Messages that queues have refused because they were full.",
+        "tree_revision": "The newest revision of a tree.",
+        "tree_compacted_revision": "The oldest revision of a tree that can be read.",
+        "tree_live_bytes": "Memory of the keys, values and leases of a tree.",
+        "tree_history_bytes": "Memory of the history of a tree.",
+        "tree_max_bytes": "The limit of memory of a tree.",
+        "tree_leases": "Leases of a tree.",
+        "tree_triggers": "Triggers of a tree.",
+        "tree_trigger_lag_revisions": "How far the slowest trigger of a tree is behind.",
+        "tree_compacted_triggers": "Triggers that have fallen behind the history of their tree.",
         "members_differ": "Whether members of the cluster have come to different results.",
     ]
 }

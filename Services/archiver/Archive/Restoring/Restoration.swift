@@ -146,6 +146,11 @@ struct Restoration {
     /// The settings of the new cluster's machine. Locks get a floor for their tokens, since the old cluster may have granted
     /// any number after the backup. The floor is the time in microseconds, which rises faster than tokens do.
     private func settings() -> ByteBuffer {
+        if source.machine == Tree.registryName {
+            report(
+                "the tree goes on at its archived revision; `flotilla history --raise` keeps revisions from being used twice"
+            )
+        }
         guard source.machine == Locks.registryName else { return source.machineConfiguration }
         let floor = LogIndex(UInt64(max(0, Date().timeIntervalSince1970 * 1_000_000)))
         report("tokens of locks begin at \(floor), if the cluster runs version 1 of the machine")

@@ -6,13 +6,14 @@ import NIOCore
 
 /// The options that choose the state machine of a new cluster and its settings.
 struct MachineOptions: ParsableArguments {
-    @Option(help: "The state machine of a new one: kv, counter, queue, locks, or another that the nodes have.")
+    @Option(help: "The state machine of a new one: kv, tree, counter, queue, locks, or another that the nodes have.")
     var machine = "kv"
     @Option(
         name: .customLong("set"),
         help: ArgumentHelp(
             "A setting of a new queue; may be repeated: deliveries-max (20) until a message is a dead letter, messages-max "
-                + "(1000000) and bytes-max (268435456) of all messages.",
+                + "(1000000) and bytes-max (268435456) of all messages. Of a new tree: max-bytes (2147483648), "
+                + "history-seconds (3600; 0: until a client compacts) and first-revision (1).",
             valueName: "name=number"))
     var settings: [String] = []
 
@@ -21,19 +22,39 @@ struct MachineOptions: ParsableArguments {
     /// The machine's own configuration.
     func configuration() throws -> ByteBuffer {
         guard !settings.isEmpty else { return ByteBuffer() }
-        guard machine == "queue" else {
-            throw ValidationError("--set: only a queue has settings that can be given here, and not '\(machine)'")
+        switch machine {
+        case Queue.registryName: return try encoded(Queue.Settings(), Self.take)
+        case Tree.registryName: return try encoded(Tree.Settings(), Self.take)
+        default: throw ValidationError("--set: only a queue or a tree takes settings here, and not '\(machine)'")
         }
-        var queue = Queue.Settings()
-        for setting in settings { try Self.take(setting, &queue) }
+    }
+
+    private func encoded<Settings: WireCodable>(
+        _ defaults: Settings, _ take: (String, inout Settings) throws -> Void
+    ) throws -> ByteBuffer {
+        var chosen = defaults
+        for setting in settings { try take(setting, &chosen) }
         guard Set(settings.map { $0.prefix { $0 != "=" } }).count == Set(settings).count else {
             throw ValidationError("--set gives one setting two values")
         }
         var buffer = ByteBuffer()
-        queue.encode(into: &buffer)
+        chosen.encode(into: &buffer)
         // Check the settings now. The machine itself would refuse them only when its cluster starts.
-        do { _ = try Queue.Settings(wholePiece: buffer) } catch { throw ValidationError("--set: \(error)") }
+        do { _ = try Settings(wholePiece: buffer) } catch { throw ValidationError("--set: \(error)") }
         return buffer
+    }
+
+    private static func take(_ setting: String, _ tree: inout Tree.Settings) throws {
+        let parts = setting.split(separator: "=", maxSplits: 1)
+        guard parts.count == 2, let number = Int(parts[1]) else {
+            throw ValidationError("--set '\(setting)' is not written name=number")
+        }
+        switch parts[0] {
+        case "max-bytes": tree.maxBytes = number
+        case "history-seconds": tree.historySeconds = number
+        case "first-revision": tree.firstRevision = Int64(number)
+        default: throw ValidationError("--set '\(setting)': a tree has max-bytes, history-seconds and first-revision")
+        }
     }
 
     private static func take(_ setting: String, _ queue: inout Queue.Settings) throws {

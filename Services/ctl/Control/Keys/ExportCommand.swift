@@ -14,7 +14,7 @@ struct ExportCommand: ControlCommand {
         abstract: "Writes keys and values into a file, which import takes back byte for byte.",
         discussion: """
             CSV is for spreadsheets, JSON Lines for other programs. Pages are read one by one; each is consistent, all \
-            together are no snapshot. The file gets its name when all of it is there.
+            together are a snapshot only of a tree. The file gets its name when all of it is there.
             """)
 
     @Argument(help: ArgumentHelp("The file; - for standard output.", valueName: "file")) var file: String
@@ -50,11 +50,11 @@ struct ExportCommand: ControlCommand {
         do {
             try target.write(writer.head)
             count = try await global.withClient(context) { client in
-                let cluster = try await global.cluster(client, "kv", of: KeyValue.self)
+                let cluster = try await global.keyStore(client)
                 var count = 0
                 var progress = Progress(context.errors)
                 defer { progress.clear() }
-                try await cluster.forEachPage(prefix: prefix) { items in
+                let mortal = try await cluster.forEachPage(prefix: prefix, limit: nil) { items in
                     var text: [UInt8] = []
                     for item in items {
                         writer.append(key: item.key.bytes, value: Array(item.value.readableBytesView), to: &text)
@@ -64,6 +64,7 @@ struct ExportCommand: ControlCommand {
                     // Among records that are printed to a terminal, the progress line would look like a record.
                     if file != "-" || !context.output.isTerminal { progress.show("\(count) records") }
                 }
+                if mortal > 0 { context.note("\(mortal) keys have a lifetime, which the file does not keep") }
                 return count
             }
             try target.finish()

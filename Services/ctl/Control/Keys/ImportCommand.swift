@@ -40,8 +40,8 @@ struct ImportCommand: ControlCommand {
         let began = ContinuousClock.now
         let ledger = ImportLedger(of: source.name)
         try await global.withClient(context) { client in
-            let cluster = try await global.cluster(client, "kv", of: KeyValue.self)
-            await Importer(cluster: cluster, ledger: ledger, errors: context.errors, source: source).run()
+            let cluster = try await global.keyStore(client)
+            await cluster.importAll(of: source, ledger, errors: context.errors)
         }
         let elapsed = began.duration(to: .now)
         try report(ledger.counts, elapsed, context)

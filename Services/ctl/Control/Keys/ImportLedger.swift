@@ -70,14 +70,14 @@ final class ImportLedger: Sendable {
     ///
     /// - Returns: whether the put must be retried.
     func note(
-        _ correlation: UInt64, _ result: Result<NotificationBatch<KeyValue>.Applied, FlotillaError>
+        _ correlation: UInt64, _ result: Result<KeyValue.Reply, FlotillaError>
     ) -> Bool {
         let (again, waiting) = state.withLock { state -> (Bool, [CheckedContinuation<Void, Never>]) in
             guard let record = state.open[correlation] else { return (false, []) }
             if case .failure(let error) = result, error.code == .outcomeUnknown { state.hadUnknownOutcome = true }
             switch result {
-            case .success(let applied):
-                state.note(applied.reply, "\(name): line \(record.line)")
+            case .success(let reply):
+                state.note(reply, "\(name): line \(record.line)")
             case .failure(let error) where error.code == .outcomeUnknown && state.failure == nil:
                 state.counts.repeated += 1
                 return (true, [])

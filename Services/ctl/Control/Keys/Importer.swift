@@ -6,14 +6,14 @@ import FlotillaWire
 import NIOCore
 
 /// Runs an import. Three tasks work at once: one reads and puts records, one retries puts, one counts the results.
-struct Importer: Sendable {
-    let cluster: ClusterClient<KeyValue>
+struct Importer<Store: KeyStore>: Sendable {
+    let store: Store
     let ledger: ImportLedger
     let errors: ControlOutput
     let source: any RecordSource
 
     func run() async {
-        let pipeline = cluster.pipeline(openCommands: 4_096, openBytes: 16 << 20)
+        let pipeline = store.cluster.pipeline(openCommands: 4_096, openBytes: 16 << 20)
         let (repeats, again) = AsyncStream.makeStream(of: UInt64.self)
         await withTaskGroup(of: Void.self) { group in
             group.addTask {
@@ -33,13 +33,14 @@ struct Importer: Sendable {
     }
 
     private func take(
-        _ pipeline: AsyncPipeline<KeyValue>, _ again: AsyncStream<UInt64>.Continuation
+        _ pipeline: AsyncPipeline<Store.Machine>, _ again: AsyncStream<UInt64>.Continuation
     ) async {
         var progress = Progress(errors)
         var reported = ContinuousClock.now
         for await batch in pipeline.notifications {
-            for notification in batch.commands where ledger.note(notification.correlation, notification.result) {
-                again.yield(notification.correlation)
+            for notification in batch.commands {
+                let result = notification.result.map { store.meaning(of: $0.reply) }
+                if ledger.note(notification.correlation, result) { again.yield(notification.correlation) }
             }
             if ledger.isDone { pipeline.finish() }
             let total = source.recordCount.map { " of \($0)" } ?? ""
@@ -52,7 +53,7 @@ struct Importer: Sendable {
         progress.clear()
     }
 
-    private func read(into pipeline: AsyncPipeline<KeyValue>) async {
+    private func read(into pipeline: AsyncPipeline<Store.Machine>) async {
         do {
             try await source.forEachBatch { records in
                 for record in records where ledger.failure == nil {
@@ -65,10 +66,10 @@ struct Importer: Sendable {
         }
     }
 
-    private func put(_ record: FileRecord, _ correlation: UInt64, _ pipeline: AsyncPipeline<KeyValue>) async {
+    private func put(_ record: FileRecord, _ correlation: UInt64, _ pipeline: AsyncPipeline<Store.Machine>) async {
         do {
             let command = KeyValue.Command.put(KeyValue.Key(record.key), ByteBuffer(bytes: record.value), ifIndex: nil)
-            try await pipeline.submit(command, correlation: correlation)
+            try await pipeline.submit(store.command(for: command, seconds: nil), correlation: correlation)
         } catch {
             let failure = (error as? FlotillaError) ?? FlotillaError(.internalError, "\(error)")
             _ = ledger.note(correlation, .failure(failure))

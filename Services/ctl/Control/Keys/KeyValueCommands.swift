@@ -28,9 +28,12 @@ struct PutCommand: ControlCommand {
         help: ArgumentHelp(
             "Only if the key's last put has this index; 0: only if the key is absent.", valueName: "index"))
     var ifIndex: UInt64?
+    @Option(help: ArgumentHelp("Delete the key after so many seconds. Only a tree can.", valueName: "seconds"))
+    var ttl: Int?
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
+        if let ttl, ttl < 1 { throw ValidationError("--ttl \(ttl): a number from 1 on is needed") }
         guard (value == nil) != (file == nil) else {
             throw ValidationError("either a value is needed, or --file with the name of a file that has it")
         }
@@ -39,12 +42,11 @@ struct PutCommand: ControlCommand {
     func execute(_ context: ControlContext) async throws {
         let content = try await content(context)
         let result = try await global.withClient(context) { client in
-            try await global.cluster(client, "kv", of: KeyValue.self).process(
-                .put(KeyValue.Key(key), content, ifIndex: ifIndex.map { LogIndex($0) }))
+            try await global.keyStore(client).write(
+                .put(KeyValue.Key(key), content, ifIndex: ifIndex.map { LogIndex($0) }), of: key, seconds: ttl)
         }
-        try result.reply.check(key: key)
         if global.output == .json {
-            try context.json(WrittenView(result))
+            try context.json(result)
         } else {
             context.output.line("ok index=\(result.index)")
         }
@@ -71,10 +73,9 @@ struct GetCommand: ControlCommand {
 
     func execute(_ context: ControlContext) async throws {
         let answer = try await global.withClient(context) { client in
-            try await global.cluster(client, "kv", of: KeyValue.self).query(
-                .get(KeyValue.Key(key)), consistency: consistency ?? .consistent)
+            try await global.keyStore(client).get(KeyValue.Key(key), consistency ?? .consistent)
         }
-        guard case .item(let item) = answer else {
+        guard let item = answer else {
             throw ControlFailure(ControlFailure.refused, "not found: \(key)")
         }
         if global.output == .json {
@@ -95,11 +96,10 @@ struct DeleteCommand: ControlCommand {
 
     func execute(_ context: ControlContext) async throws {
         let result = try await global.withClient(context) { client in
-            try await global.cluster(client, "kv", of: KeyValue.self).process(.delete(KeyValue.Key(key)))
+            try await global.keyStore(client).write(.delete(KeyValue.Key(key)), of: key)
         }
-        try result.reply.check(key: key)
         if global.output == .json {
-            try context.json(WrittenView(result))
+            try context.json(result)
         } else {
             context.output.line("ok index=\(result.index)")
         }

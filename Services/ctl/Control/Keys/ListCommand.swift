@@ -9,7 +9,8 @@ struct ListCommand: ControlCommand {
         commandName: "list",
         abstract: "Prints keys and values in the order of the keys, key TAB value a line.",
         discussion: """
-            Pages are read one by one; each is consistent, all together are no snapshot. On a terminal, a backslash stands \
+            Pages are read one by one; each is consistent, all together are a snapshot only of a tree. \
+            On a terminal, a backslash stands \
             before what can't be seen there, as \\n for a line end; elsewhere keys and values are printed as they are. To \
             keep them in a file, use export.
             """)
@@ -26,7 +27,7 @@ struct ListCommand: ControlCommand {
 
     func execute(_ context: ControlContext) async throws {
         try await global.withClient(context) { client in
-            let cluster = try await global.cluster(client, "kv", of: KeyValue.self)
+            let cluster = try await global.keyStore(client)
             var isFirst = true
             if global.output == .json { context.output.write([UInt8(ascii: "[")]) }
             try await cluster.forEachPage(prefix: prefix, limit: limit) { items in

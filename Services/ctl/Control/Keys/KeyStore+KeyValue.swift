@@ -1,0 +1,41 @@
+import FlotillaClient
+import FlotillaCommandLine
+import FlotillaMachines
+import FlotillaWire
+
+/// The keys of a `kv` cluster.
+struct KeyValueKeys: KeyStore {
+    let cluster: ClusterClient<KeyValue>
+
+    func command(for command: KeyValue.Command, seconds: Int?) throws -> KeyValue.Command {
+        guard seconds != nil else { return command }
+        throw ControlFailure(
+            ControlFailure.refused, "cluster '\(cluster.name)' runs the machine 'kv'; --ttl needs 'tree'")
+    }
+
+    func meaning(of reply: KeyValue.Reply) -> KeyValue.Reply { reply }
+
+    func index(of result: CommandResult<KeyValue.Reply>) -> LogIndex { result.index }
+
+    func get(_ key: KeyValue.Key, _ consistency: QueryConsistency) async throws -> KeyValue.Item? {
+        guard case .item(let item) = try await cluster.query(.get(key), consistency: consistency) else { return nil }
+        return item
+    }
+
+    /// Each page is consistent, but the pages together are not a snapshot.
+    func forEachPage(prefix: String, limit: Int?, _ body: ([KeyValue.Item]) throws -> Void) async throws -> Int {
+        var after: KeyValue.Key?
+        var left = limit ?? .max
+        while true {
+            let page = KeyValue.Query.list(
+                prefix: Array(prefix.utf8), after: after, limit: min(left, Limits.listKeys))
+            guard case .page(let items, let more) = try await cluster.query(page) else {
+                throw ControlFailure(ControlFailure.refused, "the cluster answered something else than a page")
+            }
+            try body(items)
+            left -= items.count
+            guard more, left > 0, let last = items.last else { return 0 }
+            after = last.key
+        }
+    }
+}

@@ -1,0 +1,32 @@
+import ArgumentParser
+import Flotilla
+import FlotillaCommandLine
+
+struct HistoryCommand: ControlCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "history", abstract: "Prints the newest and the oldest revision of a tree, or moves them.")
+
+    @Option(help: ArgumentHelp("Drop the history before this revision.", valueName: "revision")) var compact: Int64?
+    @Option(
+        help: ArgumentHelp("Jump to this revision and drop the history, as after a restore.", valueName: "revision"))
+    var raise: Int64?
+    @OptionGroup var global: GlobalOptions
+
+    func validate() throws {
+        guard compact == nil || raise == nil else { throw ValidationError("give either --compact or --raise") }
+    }
+
+    func execute(_ context: ControlContext) async throws {
+        let command = compact.map(Tree.Command.compact) ?? raise.map(Tree.Command.raiseRevision)
+        let reply = try await global.withClient(context) { client in
+            let tree = try await global.cluster(client, Tree.registryName, of: Tree.self)
+            guard let command else { return try await tree.query(.revision) }
+            return try await tree.process(command).reply.accepted()
+        }
+        let oldest = max(1, reply.compactedRevision)
+        switch global.output {
+        case .json: try context.json(["revision": reply.revision, "oldest": oldest])
+        case .text: context.output.line("revision=\(reply.revision) oldest=\(oldest)")
+        }
+    }
+}
