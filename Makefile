@@ -2,11 +2,11 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours \
+.PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-trees \
 	benchmarks simulate simulate-coverage mutants chaos soak compose-test programs package install clean \
 	test-sources test-build test-suites test-worlds test-pieces test-outside
 
-SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs \
+SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
 	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/ThreeNodes
 SEEDS ?= 1..10000
 # Where `make install` puts things; DESTDIR stands for the root of the system.
@@ -153,6 +153,12 @@ bench-neighbours: ## measures a cluster beside a slow machine (FLAGS="1000 10": 
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
 	swift build -c release $(PIECES) --product neighbours
 	.build/pieces/release/neighbours $(FLAGS)
+
+bench-trees: ## measures the machine `tree`: puts beside `kv`, watches, memory and long commands
+	ops/need-packages $(LIBRARIES)
+	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
+	swift build -c release $(PIECES) --product trees
+	ulimit -n 8192 && .build/pieces/release/trees
 
 benchmarks: ## measures everything that docs/benchmarks shows, and keeps it there; takes over an hour
 	ops/need-packages $(LIBRARIES) python3 $(PEERS)

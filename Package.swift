@@ -214,6 +214,7 @@ let examples: [Target] = [
         "BankNode", in: "Examples/bank/Node", ["Accounts", "FlotillaEmbedded", arguments, lifecycle, logging, signals]),
     program("Bank", in: "Examples/bank/Client", ["Accounts", "Flotilla", arguments, signals]),
     program("LockWorker", in: "Examples/lock/Worker", ["Flotilla", arguments, lifecycle, logging, signals]),
+    program("Discovery", in: "Examples/discovery", ["Flotilla"]),
     program("ShopServer", in: "Examples/shop/Server", shop),
     // The shop with the next version of its machine, for the test of an upgrade.
     program("NextShop", in: "Tests/NextShop", shop + ["FlotillaWire"]),
@@ -323,7 +324,7 @@ let testTargets: [Target] = [
             "FlotillaSimulateCommand", "TrapNode", "Jobs", "Seats", "SeatsNode", "Accounts", "Bank", "BankNode",
             "ShopServer", "NextShop", "FlotillaCoding",
             "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", "TenantHost", nioCore, nioPosix,
-            "LeaseUser",
+            "LeaseUser", "Discovery",
         ]),
     // A program with a node in its process, for the soak test.
     program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),

@@ -47,6 +47,9 @@ let package = Package(
             name: "neighbours", dependencies: ["ThreeNodes", .product(name: "FlotillaClient", package: "flotilla")],
             path: "Neighbours", swiftSettings: swift),
         .executableTarget(
+            name: "trees", dependencies: ["ThreeNodes", .product(name: "Flotilla", package: "flotilla")],
+            path: "Trees", swiftSettings: swift),
+        .executableTarget(
             name: "creation", dependencies: ["Halls", "ThreeNodes", .product(name: "Flotilla", package: "flotilla")],
             path: "Creation", swiftSettings: swift),
     ]

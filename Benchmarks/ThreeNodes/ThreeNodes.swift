@@ -30,7 +30,7 @@ package struct ThreeNodes: Sendable {
     }
 
     private init(in directory: String) async throws {
-        var machines = MachineRegistry()
+        var machines = MachineRegistry.shipped
         machines.register(HallByHand.self, as: "by-hand")
         machines.register(CodableHall.self, as: "codable")
         machines.register(SlowMachine.self, as: "slow")

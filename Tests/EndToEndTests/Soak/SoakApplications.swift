@@ -37,13 +37,7 @@ import Foundation
     init(on stage: SoakStage) async throws {
         self.stage = stage
         events = try SoakEventFile(in: stage.directory)
-        let ports = try await stage.takePorts(3)
-        let peers = ports.indices.map { "n\($0 + 1)=\(ports[$0].address)" }
-        for (position, own) in ports.enumerated() {
-            let others = peers.filter { $0 != peers[position] }.flatMap { ["--peer", $0] }
-            stage.nodes.append(try SoakFleet.makeNode("n\(position + 1)", at: own, flags: others, on: stage))
-        }
-        try await stage.run(stage.nodes.map { node in { try await node.start() } })
+        try await stage.startNodes(3)
         client = try stage.makeClient(preferring: 0)
         try await startClusters()
         for role in ["holder", "holder", "holder", "worker", "leaver", "leaver"] { try await start(role) }

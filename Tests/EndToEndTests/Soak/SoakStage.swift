@@ -55,6 +55,17 @@ import Foundation
         return ports
     }
 
+    /// Starts nodes with default settings that know each other.
+    func startNodes(_ count: Int) async throws {
+        let ports = try await takePorts(count)
+        let peers = ports.indices.map { "n\($0 + 1)=\(ports[$0].address)" }
+        for (position, own) in ports.enumerated() {
+            let others = peers.filter { $0 != peers[position] }.flatMap { ["--peer", $0] }
+            nodes.append(try SoakFleet.makeNode("n\(position + 1)", at: own, flags: others, on: self))
+        }
+        try await run(nodes.map { node in { try await node.start() } })
+    }
+
     /// A client of all nodes, which prefers the node at a position.
     func makeClient(preferring position: Int) throws -> FlotillaClient {
         let addresses = nodes.map(\.ports.address)

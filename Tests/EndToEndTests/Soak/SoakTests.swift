@@ -1,3 +1,4 @@
+import Flotilla
 import Testing
 
 /// The whole product under faults for a long time. `Tests/README.md` lists the checks and the variables.
@@ -63,6 +64,25 @@ import Testing
             for kind in ["restore of a moment", "restore of all", "restore of a copy"] {
                 #expect(stage.journal.successes(of: kind) >= Self.leastSuccesses, "\(kind)")
             }
+        }
+    }
+
+    @Test func `a tree keeps its sums, its watches miss nothing, and no lease ends under its work`() async throws {
+        try await SoakStage.with("tree") { stage in
+            let tree = try await SoakTree(on: stage)
+            let client = try stage.makeClient(preferring: 0)
+            let faults = SoakFaults(on: stage) { node, _ in
+                // A transfer may fail, and then nothing has changed.
+                try? await client.tree("tree").transferLeadership(to: NodeName(node.name))
+            }
+            stage.startClock()
+            let work: SoakStage.Work = {
+                try await stage.run([{ try await faults.run() }] + tree.writers)
+                try await tree.checkEnd()
+            }
+            // The empty check has the stage look at its nodes and its journal.
+            try await stage.run([work], checking: tree.readers + [{}])
+            #expect(stage.journal.successes(of: "transfer") >= 50 && stage.journal.successes(of: "lease") > 0)
         }
     }
 

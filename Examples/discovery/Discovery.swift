@@ -1,0 +1,40 @@
+import Flotilla
+import Foundation
+
+/// Service discovery. Each process announces itself for as long as it lives, and knows all others without asking.
+///
+///     swift run Discovery 127.0.0.1:7401 web-1 10.0.0.1:8080
+@main
+struct Discovery {
+    struct Instance: Codable {
+        var address: String
+    }
+
+    static func main() async {
+        let arguments = CommandLine.arguments
+        guard arguments.count == 4 else { fail("usage: Discovery ENDPOINTS NAME ADDRESS", status: 2) }
+        do {
+            let client = try await FlotillaClient.connect(to: arguments[1])
+            let tree = try await client.create("services", of: Tree.self)
+            try await tree.withLease(.seconds(5)) { lease in
+                try await tree.put(
+                    "/web/\(arguments[2])", json: Instance(address: arguments[3]), lifetime: .lease(lease))
+                try await tree.withProjection(of: "/web/*", as: Instance.self) { try await serve(with: $0) }
+            }
+        } catch { fail("\(error)", status: 1) }
+    }
+
+    /// Stands in for a server, which would pick an instance for each request.
+    static func serve(with instances: TreeProjection<Instance>) async throws {
+        while true {
+            let known = instances.values.map { path, instance in "\(path.parts[1])=\(instance.address)" }
+            FileHandle.standardOutput.write(Data("instances: \(known.sorted().joined(separator: " "))\n".utf8))
+            try await Task.sleep(for: .seconds(1))
+        }
+    }
+
+    static func fail(_ message: String, status: Int32) -> Never {
+        FileHandle.standardError.write(Data("\(message)\n".utf8))
+        exit(status)
+    }
+}

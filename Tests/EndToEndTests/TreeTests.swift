@@ -1,0 +1,44 @@
+import Foundation
+import Testing
+
+/// A tree through the command line and the example.
+@Suite struct TreeTests {
+    @Test func `the commands for keys work on a tree, and its history survives a restart`() async throws {
+        try await LocalCluster.with(3) { fleet in
+            try await fleet.must("cluster start kv --machine tree --members n1,n2,n3 --set first-revision=10")
+            #expect(try await fleet.must("put /a/b 1 --if-index 0") == "ok index=11\n")
+            #expect(try await fleet.command("put /a/b 2 --if-index 0").error.contains("has the index 11"))
+            try await fleet.must("put /a-z 2 --ttl 900")
+            try await fleet.must("put /code 3 --ttl 1")
+            try await fleet.must("snapshot kv")
+            try await fleet.killAndRestartAll()
+            #expect(
+                try await fleet.must("watch /c* --after 10 --count 2") == "13\tput\t/code\t3\n14\texpired\t/code\t\n")
+            #expect(try await fleet.must("tree") == "/\n├── a\n│   └── b = 1\n└── a-z = 2  (ttl 900)\n")
+            #expect(try await fleet.command("tree --limit 1").status == 5)
+            let file = fleet.directory.appending(path: "keys.tsv").path(percentEncoded: false)
+            #expect(try await fleet.command("export \(file)").error.contains("1 keys have a lifetime"))
+            try await fleet.must("delete /a/b")
+            #expect(try await fleet.command("get /a/b").status == 1)
+            try await fleet.must("import \(file)")
+            #expect(try await fleet.must("list") == "/a-z\t2\n/a/b\t1\n")
+            #expect(try await fleet.must("history --raise 99") == "revision=99 oldest=99\n")
+            #expect(try await fleet.command("watch --after 10").error.contains("compacted"))
+        }
+    }
+
+    @Test func `an instance of the example sees another come and die`() async throws {
+        try await LocalCluster.with(3) { fleet in
+            try await fleet.must("cluster start services --machine tree --members n1,n2,n3")
+            try await ProgramProcess.Group.with(in: fleet.directory) { programs in
+                let first = try programs.start("Discovery", [fleet.endpointList, "a", "host:1"])
+                let second = try programs.start("Discovery", [fleet.endpointList, "b", "host:2"])
+                _ = try await eventually("both are known") {
+                    first.printed.hasSuffix("a=host:1 b=host:2\n") ? true : nil
+                }
+                second.signal(SIGKILL)
+                _ = try await eventually("one is left") { first.printed.hasSuffix("a=host:1\n") ? true : nil }
+            }
+        }
+    }
+}
