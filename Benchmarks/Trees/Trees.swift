@@ -24,7 +24,7 @@ import ThreeNodes
     }
 
     static func rate(_ inFlight: Int, _ put: @escaping @Sendable (Int) async throws -> Void) async throws -> Int {
-        let (start, end) = (ContinuousClock.now, ContinuousClock.now + .seconds(2))
+        let (start, end) = (ContinuousClock.now, ContinuousClock.now + .seconds(4))
         let count = try await withThrowingTaskGroup(of: Int.self) { group in
             for task in 0..<inFlight {
                 group.addTask {

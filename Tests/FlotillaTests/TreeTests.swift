@@ -37,8 +37,8 @@ import Testing
             func fill(_ part: Int, _ count: Int) async throws {
                 try await tree.transaction { tx in for number in 0..<count { try tx.put("/\(part)/\(number)", "") } }
             }
-            for part in 0..<3 { try await fill(part, 5_000) }
-            #expect(await failure { try await fill(3, 5_001) }?.message.contains("Tree.Limits.operations") == true)
+            for part in 0..<3 { try await fill(part, 4_000) }
+            #expect(await failure { try await fill(3, 4_001) }?.message.contains("Tree.Limits.operations") == true)
             var count = 0
             for try await _ in tree.list("/**") {
                 count += 1
@@ -46,7 +46,7 @@ import Testing
                 #expect(try await tree.deleteAll("/*/1*").count == 3_333)
                 #expect(try await tree.deleteAll("/**").steps == 3)
             }
-            #expect(try await [count, tree.count("/**")] == [15_000, 0])
+            #expect(try await [count, tree.count("/**")] == [12_000, 0])
         }
     }
 
@@ -71,6 +71,25 @@ import Testing
                 }
             }
             #expect(try await tree.get("/count")?.string == "1")
+        }
+    }
+
+    @Test func `a transaction and a listing don't go on in another cluster of the same name`() async throws {
+        try await withNode("tree") { _, client in
+            let tree = try client.tree("tree")
+            try await tree.put("/a", "old")
+            var listing = tree.list("/a/**").makeAsyncIterator()
+            #expect(try await listing.next()?.string == "old")
+            let error = await failure {
+                try await tree.transaction { tx in
+                    try tx.put("/a", "from \(try await tx.get("/a")?.string ?? "")")
+                    try await client.deleteCluster("tree")
+                    try await client.create("tree", of: Tree.self).put("/a", "new")
+                }
+            }
+            #expect(error?.code == .deleted)
+            #expect(await failure { _ = try await listing.next() }?.code == .deleted)
+            #expect(try await tree.get("/a")?.string == "new")
         }
     }
 

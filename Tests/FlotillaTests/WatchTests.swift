@@ -45,7 +45,9 @@ import Testing
     @Test func `the next process gets the change at which a trigger has failed`() async throws {
         try await withNode("tree") { _, client in
             let (tree, notes, lease) = (try client.tree("tree"), Notes(), Tree.Lease(id: 1))
-            for command in [.grant(lease, seconds: 60), .claimTrigger("t", lease), .revoke(lease)] as [Tree.Command] {
+            for command in [.grant(lease, seconds: 60), .claimTrigger("t", lease, on: "/**"), .revoke(lease)]
+                as [Tree.Command]
+            {
                 try await tree.process(command)
             }
             try await tree.transaction { tx in for name in ["a", "b", "c"] { try tx.put("/\(name)", "") } }

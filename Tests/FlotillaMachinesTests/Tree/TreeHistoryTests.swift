@@ -40,14 +40,19 @@ struct TreeHistoryTests {
 
     @Test(arguments: [0, 3_600]) func `a full tree takes puts again once there is room`(seconds: Int) throws {
         let runner = TreeRunner(Tree.Settings(maxBytes: 100_000, historySeconds: seconds))
-        let overwrites = try (0..<2_000).map { _ in try runner.put("a").reason }
+        let overwrites = try (0..<2_000).map { number in
+            if number % 20 == 0 { try runner.pass(seconds: 1) }
+            return try runner.put("a").reason
+        }
         #expect(overwrites.contains(.full) == (seconds == 0))
         #expect(try (0..<2_000).contains { try runner.put("\($0)").reason == .full })
         #expect(
             try runner.send(.grant(Tree.Lease(id: 1), seconds: 5)).reason == .full && runner.tree.byteCount < 101_000)
         try runner.run(.remove(.all))
         if seconds == 0 { try runner.send(.compact(runner.tree.revision)) }
-        try runner.pass(seconds: 1)
+        try runner.pass(seconds: 2)
+        #expect(try runner.changes(from: runner.tree.revision).first?.lacksOld == false, "watches get the delete")
+        try runner.pass(seconds: 4)
         #expect(try runner.put("a").reason == nil)
     }
 

@@ -67,14 +67,19 @@ struct TreeLifetimeTests {
     @Test func `a trigger has one holder, and its position makes no revision`() throws {
         let (other, position) = (Tree.Lease(id: 2), Tree.Position(revision: 2, place: 1))
         for each in [lease, other] { try runner.send(.grant(each, seconds: 9)) }
-        #expect(try runner.send(.claimTrigger("t", lease)) == .position(Tree.Position(revision: 2)))
-        #expect(try runner.send(.claimTrigger("t", other)).reason == .triggerTaken)
+        #expect(try runner.send(.claimTrigger("t", lease, on: "/**")) == .position(Tree.Position(revision: 2)))
+        #expect(try runner.send(.claimTrigger("t", other, on: "/**")).reason == .triggerTaken)
         try runner.send(.moveTrigger("t", lease, to: position))
         try runner.send(.revoke(lease))
         try runner.restart()
         #expect(try runner.send(.moveTrigger("t", lease, to: position.next)).reason == .leaseNotFound)
-        #expect(try runner.send(.claimTrigger("t", other)) == .position(position) && runner.tree.revision == 1)
+        #expect(
+            try runner.send(.claimTrigger("t", other, on: "/**")) == .position(position) && runner.tree.revision == 1)
+        #expect(try runner.send(.claimTrigger("t", other, on: "/a")).reason == .invalid)
         try runner.send(.raiseRevision(9))
+        #expect(try runner.send(.claimTrigger("t", other, on: "/**")) == .position(Tree.Position(revision: 10)))
+        try runner.put("/unhandled")
+        try runner.send(.raiseRevision(20))
         #expect(runner.tree.overview.contains(NamedValue("tree_compacted_triggers", 1)))
     }
 }

@@ -9,7 +9,7 @@ extension World {
     func tryTree(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let members = Array(nodes.prefix(3))
         var request = startRequest(&random, machine: Tree.registryName, on: members)
-        request.machineConfiguration = Tree.Settings(maxBytes: random.pick([12_000, 1 << 20])).encoded
+        request.machineConfiguration = Tree.Settings(maxBytes: random.pick([60_000, 1 << 20])).encoded
         guard start(request, by: trialClient, at: members[0]) else { return false }
         let caller = TreeCaller(request.cluster, trialClient, seed: random.bits(), world: self)
         defer { caller.isRunning = false }

@@ -116,19 +116,22 @@ extension ClusterClient where Machine == Tree {
     private func deleteAll(in selection: TreeSelection, _ timeout: Duration?) async throws -> TreeDeletion {
         let limit = Tree.Limits.operations
         var deletion = TreeDeletion()
-        func step(_ ranges: [Tree.KeyRange]) async throws -> Int {
+        func step(_ ranges: [Tree.KeyRange], in tree: Self) async throws -> Int {
             let deletes = Tree.Transaction(then: ranges.map { .delete(Tree.Delete($0, limit: limit)) })
-            let count = try await send(.perform(.transaction(deletes)), as: "delete", timeout).outcome.keyCount
+            let count = try await tree.send(.perform(.transaction(deletes)), as: "delete", timeout).outcome.keyCount
             deletion = TreeDeletion(count: deletion.count + count, steps: deletion.steps + min(count, 1))
             return count
         }
         do {
             if selection.filter == nil {
-                while try await step(selection.ranges) >= limit {}
+                var tree = self
+                while try await step(selection.ranges, in: tree) >= limit { tree = try await tree.pinned() }
             } else {
                 var pages = TreePages(of: self, selection, .keys, pageLimit: limit)
                 while let page = try await pages.next(timeout) {
-                    if !page.items.isEmpty { _ = try await step(page.items.map { Tree.KeyRange($0.key) }) }
+                    if !page.items.isEmpty {
+                        _ = try await step(page.items.map { Tree.KeyRange($0.key) }, in: pages.tree)
+                    }
                 }
             }
         } catch  where deletion.count > 0 {

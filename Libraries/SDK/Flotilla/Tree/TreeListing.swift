@@ -24,9 +24,9 @@ public struct TreeListing: AsyncSequence, Sendable {
     public func makeAsyncIterator() -> Iterator { Iterator(listing: self) }
 }
 
-/// Reads a selection page by page. The first answer fixes the revision.
+/// Reads a selection page by page. The first answer fixes the cluster and the revision.
 struct TreePages: Sendable {
-    private let tree: ClusterClient<Tree>
+    private(set) var tree: ClusterClient<Tree>
     private let filter: TreePattern?
     private let content: Tree.Read.Content
     private let pageLimit: Int
@@ -51,6 +51,7 @@ struct TreePages: Sendable {
         read.branchOffset = branchOffset
         let reply = try await tree.read(.page(read), as: content == .count ? "count" : "list", .consistent, timeout)
         var page = try reply.outcome.asPage()
+        tree = try await tree.pinned()
         if revision == 0 { revision = reply.revision }
         let next = page.isCut ? page.items.last.flatMap { Tree.KeyRange($0.key).end } : page.next
         if let next { unread[0].start = next } else { unread.removeFirst() }

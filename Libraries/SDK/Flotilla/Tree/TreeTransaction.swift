@@ -7,7 +7,7 @@ import NIOCore
 ///
 /// An item that it has put has 0 as its version and its revisions. Owned keys go with their owner only at the commit.
 public final class TreeTransaction {
-    private let tree: ClusterClient<Tree>
+    private var tree: ClusterClient<Tree>
     private let deadline: ContinuousClock.Instant
     /// 0 until the first read.
     private var revision: Int64 = 0
@@ -54,7 +54,7 @@ public final class TreeTransaction {
         }
         // Tasks of one actor may read at the same time. All must use the revision of the first answer.
         if revision != 0, revision != pages.revision { return try await read(selection) }
-        revision = pages.revision
+        (tree, revision) = (pages.tree, pages.revision)
         return items
     }
 

@@ -18,9 +18,10 @@ extension ClusterClient where Machine == Tree {
     ) async throws {
         let selection = try TreeSelection(pattern)
         try await untilGracefulShutdown { () -> Void in
+            let tree = try await persistently { try await WatchOrigin(of: self, nil) }.tree
             while true {
-                let held = try await persistently { try await HeldLease.grant(lease, by: self) }
-                let run = TriggerRun(tree: self, name: name, lease: held.lease)
+                let held = try await persistently { try await HeldLease.grant(lease, by: tree) }
+                let run = TriggerRun(tree: tree, name: name, pattern: pattern, lease: held.lease)
                 do { try await held.run { _ in try await run.handleChanges(of: selection, handle) } } catch let lost
                     as LeaseLost
                 {
@@ -31,7 +32,7 @@ extension ClusterClient where Machine == Tree {
         }
     }
 
-    /// Forgets the position of a trigger, and returns whether there was one. A process that runs it gets an error.
+    /// Forgets the position of a trigger, and returns whether there was one. Stop the processes that run it first.
     @discardableResult
     public func deleteTrigger(named name: String, timeout: Duration? = nil) async throws -> Bool {
         try await send(.deleteTrigger(name), as: "deleteTrigger", timeout).outcome.keyCount > 0
@@ -42,6 +43,7 @@ extension ClusterClient where Machine == Tree {
 private struct TriggerRun {
     let tree: ClusterClient<Tree>
     let name: String
+    let pattern: TreePattern
     let lease: Tree.Lease
 
     func handleChanges(of selection: TreeSelection, _ handle: (Tree.Change) async throws -> Void) async throws {
@@ -62,7 +64,7 @@ private struct TriggerRun {
 
     private func claim() async throws -> Tree.Position {
         while true {
-            let reply = try await send(.claimTrigger(name, lease))
+            let reply = try await send(.claimTrigger(name, lease, on: pattern))
             if case .position(let position) = reply.outcome { return position }
             if reply.refusal?.reason != .triggerTaken { _ = try reply.accepted() }
             try await Task.sleep(for: .seconds(1))

@@ -12,7 +12,7 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
     /// Waits for one answer after the other.
     public struct Iterator: AsyncIteratorProtocol, Sendable {
         fileprivate let query: Machine.Query
-        fileprivate var follower: ClusterFollower<Machine>
+        fileprivate var poller: WatchPoller<Machine>
         fileprivate var last: ByteBuffer?
 
         public mutating func next() async throws -> Machine.Answer? {
@@ -26,10 +26,10 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
 
         private mutating func nextAnswer() async throws -> Machine.Answer {
             while true {
-                guard let answer = try await follower.ask(query) else { continue }
+                guard let answer = try await poller.ask(query) else { continue }
                 var bytes = ByteBuffer()
                 answer.encode(into: &bytes)
-                follower.note(hasNews: bytes != last)
+                poller.note(hasNews: bytes != last)
                 guard bytes != last else { continue }
                 last = bytes
                 return answer
@@ -37,7 +37,7 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
         }
     }
 
-    public func makeAsyncIterator() -> Iterator { Iterator(query: query, follower: ClusterFollower(of: cluster)) }
+    public func makeAsyncIterator() -> Iterator { Iterator(query: query, poller: WatchPoller(of: cluster)) }
 }
 
 extension ClusterClient {

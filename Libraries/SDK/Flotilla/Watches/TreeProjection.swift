@@ -142,7 +142,8 @@ extension ClusterClient where Machine == Tree {
         timeout: Duration? = nil,
         _ work: @escaping @Sendable (TreeProjection<Value>) async throws -> Output
     ) async throws -> Output {
-        let projection = TreeProjection(of: self, try TreeSelection(pattern), transform)
+        let projection = TreeProjection(
+            of: try await WatchOrigin(of: self, timeout).tree, try TreeSelection(pattern), transform)
         let cursor = try await projection.load(timeout)
         return try await withThrowingTaskGroup(of: Output?.self) { group in
             group.addTask {

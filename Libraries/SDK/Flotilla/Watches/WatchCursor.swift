@@ -5,14 +5,12 @@ import FlotillaWire
 /// A tree as it was when a watch began.
 struct WatchOrigin: Sendable {
     let tree: ClusterClient<Tree>
-    let identity: ClusterID?
     let revision: Int64
     let compactedRevision: Int64
 
     init(of tree: ClusterClient<Tree>, _ timeout: Duration?) async throws {
         let reply = try await tree.read(.revision, as: "watch", .consistent, timeout)
-        (self.tree, revision, compactedRevision) = (tree, reply.revision, reply.compactedRevision)
-        identity = try await tree.knownIdentity()
+        (self.tree, revision, compactedRevision) = (try await tree.pinned(), reply.revision, reply.compactedRevision)
     }
 }
 
@@ -63,7 +61,6 @@ final class WatchCursor: Sendable {
                 let reply = try await persistently {
                     try await origin.tree.read(.changes(request), as: "watch", .consistent, nil)
                 }
-                try await origin.tree.confirm(origin.identity)
                 guard case .changes(let page) = reply.outcome else { throw Tree.Outcome.unexpected }
                 shift.move(number, to: page.next)
                 return page

@@ -44,17 +44,17 @@ final class WatchDesk: Sendable {
 
         func move(_ number: Int, to position: Tree.Position) { state.withLock { $0.hub.move(number, to: position) } }
 
-        fileprivate func run(_ follower: ClusterFollower<Tree>) async {
-            var follower = follower
+        fileprivate func run(_ poller: WatchPoller<Tree>) async {
+            var poller = poller
             do {
                 while let request = nextRequest() {
-                    guard let reply = try await follower.ask(.changes(request)) else { continue }
+                    guard let reply = try await poller.ask(.changes(request)) else { continue }
                     let (result, signals) = state.withLock { state in
                         let result = state.hub.receive(reply)
                         return (result, result.woken.compactMap { state.signals[$0] })
                     }
                     for signal in signals { signal.raise() }
-                    follower.note(hasNews: result.hasNews, hasMore: result.hasMore)
+                    poller.note(hasNews: result.hasNews, hasMore: result.hasMore)
                 }
             } catch {
                 let signals = state.withLock { state in
@@ -84,7 +84,7 @@ final class WatchDesk: Sendable {
     /// Adds a watch to the running hub, or starts one.
     func join(_ origin: WatchOrigin, _ signal: Signal, _ add: (inout WatchHub) -> Int) -> (shift: Shift, number: Int) {
         current.withLock { current in
-            var running = current.identity == origin.identity ? current.shift : nil
+            var running = current.identity == origin.tree.identity ? current.shift : nil
             while true {
                 let shift = running ?? Shift(after: origin.revision)
                 guard let number = shift.add(signal, add) else {
@@ -92,9 +92,9 @@ final class WatchDesk: Sendable {
                     continue
                 }
                 if running == nil {
-                    current = Current(shift: shift, identity: origin.identity)
+                    current = Current(shift: shift, identity: origin.tree.identity)
                     // Detached, because it serves the watches of all tasks. It ends with the last of them.
-                    Task.detached { await shift.run(ClusterFollower(of: origin.tree, identity: origin.identity)) }
+                    Task.detached { await shift.run(WatchPoller(of: origin.tree)) }
                 }
                 return (shift, number)
             }

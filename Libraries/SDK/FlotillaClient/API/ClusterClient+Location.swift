@@ -38,9 +38,16 @@ extension ClusterClient {
             .noLeader, "no leader of \(name) was known before the deadline: \(try await reasons(of: answers))")
     }
 
-    /// The identity of the cluster that the client has found under the name.
-    package func knownIdentity() async throws(FlotillaError) -> ClusterID? {
-        try await client.onLoop { [name] core, complete in complete(.success(core.cluster(name).located?.cluster)) }
+    /// A client for the cluster that has just answered. If another one takes its name, calls fail with `deleted`.
+    package func pinned() async throws -> Self {
+        guard identity == nil else { return self }
+        var pinned = self
+        pinned.identity = try await client.onLoop { [name] core, complete in
+            complete(.success(core.cluster(name).located?.cluster))
+        }
+        pinned.route = client.submissions.route(
+            RouteKey(cluster: name, lane: 0, machine: machine, identity: pinned.identity))
+        return pinned
     }
 
     /// Whether the client knows no other cluster than this one by the name.

@@ -28,6 +28,8 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
     var route: Int
     /// The name of the state machine that the cluster must have; `nil` if the caller answers for that.
     @usableFromInline let machine: String?
+    /// The identity that the cluster must have, after `pinned()`.
+    package internal(set) var identity: ClusterID?
     /// Called when a command or a query begins and ends.
     package var observer: (any OperationObserver)?
 

@@ -119,9 +119,9 @@ extension ClientCore {
             if let known = cluster.located, known.cluster != located.cluster { dropSession(of: cluster) }
             let termBefore = cluster.term
             let homeBefore = homeMember(of: cluster)?.uid
-            let machineBefore = cluster.located?.machine
+            let before = (cluster.located?.cluster, cluster.located?.machine)
             let namesLeader = cluster.adopt(located, from: address, home: configuration.home)
-            if cluster.located?.machine != machineBefore { rejectForOtherMachine(of: cluster) }
+            if (cluster.located?.cluster, cluster.located?.machine) != before { rejectMismatches(of: cluster) }
             if let node = cluster.node, namesLeader, located.leader == located.local,
                 !located.configuration.members.contains(where: { $0.id.node == node })
             {

@@ -21,6 +21,7 @@ extension ClientCore {
             table[number].offset = frame.copyItem(of: table[number], number: number)
             table[number].frame = frame
             markForFlush(cluster)
+            rejectIfMismatched(number, cluster)
         }
     }
 

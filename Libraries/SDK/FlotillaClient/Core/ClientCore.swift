@@ -50,8 +50,8 @@ final class ClientCore {
     var table = SlotTable()
     /// By the numbers that the submission queue has given them.
     var routes: [(route: ClusterRoute, lane: Int)?] = []
-    /// The state machines for which callers encode, by the numbers of their routes.
-    private(set) var expectedMachines: [Int: String] = [:]
+    /// The machine and the identity that the cluster of a route must have, for the routes that name one.
+    private(set) var expectations: [Int: (machine: String?, identity: ClusterID?)] = [:]
     /// In the order of their first use.
     private(set) var clusters: [ClusterRoute] = []
     private var clustersByName: [ClusterName: ClusterRoute] = [:]
@@ -154,7 +154,7 @@ final class ClientCore {
             enqueue(taken.frames[position], buffer)
         }
         if isLate { failEverything() }
-        rejectForOtherMachine(taken.frames)
+        rejectMismatches(taken.frames)
         if !taken.isIdle { ensureSweep() }
         let waiting = clustersToFlush
         clustersToFlush.removeAll(keepingCapacity: true)
@@ -194,7 +194,7 @@ final class ClientCore {
         let made = (route: route, lane: key.lane % configuration.connectionsPerNode)
         routes[number] = made
         route.routeNumbers.append(number)
-        expectedMachines[number] = key.machine
+        if key.machine != nil || key.identity != nil { expectations[number] = (key.machine, key.identity) }
         return made
     }
 

@@ -94,4 +94,6 @@ struct RouteKey: Hashable, Sendable {
     var machine: String?
     /// The node whose member answers local queries; `nil` for any.
     var node: NodeName?
+    /// The identity that the cluster must have; `nil` for whichever has the name.
+    var identity: ClusterID?
 }

@@ -9,19 +9,21 @@ extension Tree {
             var time: LeaderTime
         }
 
-        /// How long compacted changes stay for watches that are a moment behind.
-        private static let grace = Duration.seconds(5)
+        /// How long a change stays at least, whatever is compacted. Even a watch that keeps up is a moment behind.
+        private static let grace = Duration.seconds(3)
 
         /// The oldest revision that can be read; -1 before the first compaction.
         var compacted: Int64
-        /// The oldest revision that must stay in memory. It follows `compacted`.
+        /// The oldest revision that must stay in memory. It follows `compacted`, but never passes `settled`.
         var kept: Int64
-        /// When `kept` moves next.
+        /// A revision that is older than `grace`.
+        var settled: Int64
+        /// When `settled` moves next.
         var release: Mark?
         /// When `compacted` moves, in ascending order.
         var marks: [Mark] = []
 
-        init(startingAt revision: Int64) { (compacted, kept) = (revision, revision) }
+        init(startingAt revision: Int64) { (compacted, kept, settled) = (revision, revision, revision) }
 
         /// Plans the compaction of a new revision. The revisions of a twelfth of the time share a mark.
         mutating func note(_ revision: Int64, at time: LeaderTime, keptFor seconds: Int) {
@@ -29,22 +31,24 @@ extension Tree {
             let (end, overflow) = time.nanosecondsSince1970.addingReportingOverflow(UInt64(seconds) * 1_000_000_000)
             let earliest = LeaderTime(nanosecondsSince1970: overflow ? .max : end)
             if let last = marks.last, earliest <= last.time { return marks[marks.count - 1].revision = revision }
-            advance(to: time)
             marks.append(Mark(revision: revision, time: earliest.advanced(by: .seconds(max(1, seconds / 12)))))
         }
 
-        func isDue(at time: LeaderTime) -> Bool {
-            marks.first.map { $0.time <= time } == true || release.map { $0.time <= time } ?? (kept < compacted)
+        /// Whether `advance` would let anything go.
+        func isDue(at time: LeaderTime, isTooLong: Bool) -> Bool {
+            if let first = marks.first, first.time <= time { return true }
+            return (kept < compacted || isTooLong) && release.map { $0.time <= time } == true
         }
 
-        mutating func advance(to time: LeaderTime) {
+        mutating func advance(to time: LeaderTime, newest: Int64) {
             while let first = marks.first, first.time <= time {
                 compacted = max(compacted, marks.removeFirst().revision)
             }
-            if let due = release, due.time <= time { (kept, release) = (max(kept, due.revision), nil) }
-            if release == nil, kept < compacted {
-                release = Mark(revision: compacted, time: time.advanced(by: Self.grace))
+            if let due = release, due.time <= time { (settled, release) = (due.revision, nil) }
+            if release == nil, settled < newest {
+                release = Mark(revision: newest, time: time.advanced(by: Self.grace))
             }
+            kept = min(compacted, settled)
         }
     }
 
@@ -69,6 +73,7 @@ extension Tree {
     mutating func raiseRevision(to wanted: Int64) throws(Refusal) {
         try Limits.check(wanted, "as a revision", atMost: Limits.revision, "revision")
         guard wanted > revision else { throw Refusal(.invalid, "the tree is already at revision \(revision)") }
+        carryTriggers(over: wanted)
         revision = wanted
         history = History(startingAt: wanted)
     }
@@ -84,12 +89,12 @@ extension Tree {
     }
 
     /// Whether history must go early. It may fill the tree to three quarters, or take half of the room that is left.
-    private var needsRoom: Bool {
+    var isHistoryTooLong: Bool {
         let allowed = max(settings.maxBytes / 4 * 3 - liveBytes, (settings.maxBytes - liveBytes) / 2)
-        return records.historyBytes > allowed && history.kept < newestDroppable
+        return records.historyBytes > allowed && settings.historySeconds > 0
     }
 
-    private var newestDroppable: Int64 { settings.historySeconds > 0 ? revision : history.compacted }
+    private var needsRoom: Bool { isHistoryTooLong && history.kept < history.settled }
 
     var needsSweep: Bool { needsRoom || records.nextToSweep(for: history.kept) != nil }
 
@@ -101,7 +106,7 @@ extension Tree {
                 budget.spend(bytes: event.record.keyByteCount)
             } else if needsRoom {
                 // Several at once: the events of the oldest kept revision are swept twice.
-                history.kept += min(32, 1 + (newestDroppable - history.kept) / 64)
+                history.kept += min(32, 1 + (history.settled - history.kept) / 64)
                 history.compacted = max(history.compacted, history.kept)
                 budget.spend(bytes: 0)
             } else {

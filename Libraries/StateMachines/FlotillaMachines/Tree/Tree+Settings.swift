@@ -53,7 +53,7 @@ extension Tree {
         /// The most bytes of keys and values in a transaction.
         public static let transactionBytes = 4 << 20
         /// The most conditions and operations in a transaction. Nested ones count once for each level.
-        public static let operations = 5_000
+        public static let operations = 4_000
         /// The most deletes of whole ranges in a transaction.
         public static let rangeDeletes = 256
         /// The most levels of nested transactions.

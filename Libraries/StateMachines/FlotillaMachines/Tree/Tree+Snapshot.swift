@@ -52,6 +52,7 @@ extension Tree {
         case .triggers:
             triggers.fill(&piece, from: &cursor.key) { trigger, piece in
                 piece.write(treeKey: trigger.key)
+                piece.write(treeKey: trigger.pattern)
                 trigger.lease.encode(into: &piece)
                 trigger.position.encode(into: &piece)
             }
@@ -74,7 +75,8 @@ extension Tree {
         historyStart.encode(into: &piece)
         records.swept.encode(into: &piece)
         piece.writeMultipleIntegers(
-            revision, history.compacted + 1, history.kept + 1, tidyRound, leases.clock, leases.termStart,
+            revision, history.compacted + 1, history.kept + 1, history.settled + 1, tidyRound, leases.clock,
+            leases.termStart,
             leases.term.rawValue, endianness: .little)
         piece.writeBool(leases.isTimerSet)
         piece.write(optional: history.release)
@@ -87,6 +89,7 @@ extension Tree {
         revision = try reader.counter()
         history.compacted = try reader.counter() - 1
         history.kept = try reader.counter() - 1
+        history.settled = try reader.counter() - 1
         tidyRound = try reader.counter()
         leases.clock = try reader.counter()
         leases.termStart = try reader.counter()
@@ -115,7 +118,7 @@ extension Tree {
             case .triggers:
                 triggers.put(
                     Trigger(
-                        key: try reader.treeKey(), lease: try Lease(from: &reader),
+                        key: try reader.treeKey(), pattern: try reader.treeKey(), lease: try Lease(from: &reader),
                         position: try Position(from: &reader)))
             case .oldRecords, .events: try restore(try TreeRecord(from: &reader), historyStart: start, last: &last)
             case .head, .end: throw WireError(.malformed, "bytes follow the end of a tree's snapshot")

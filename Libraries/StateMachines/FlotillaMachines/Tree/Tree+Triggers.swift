@@ -5,15 +5,20 @@ extension Tree {
     struct Trigger: SharedTreeElement {
         /// The name, as bytes: the order of strings may differ between versions of Unicode.
         let key: Key
+        /// The text of its pattern. The position says nothing about other paths.
+        let pattern: Key
         /// The lease of the process that runs it, or that ran it last.
         var lease: Lease
         /// The first change that was not handled.
         var position: Position
     }
 
-    mutating func claimTrigger(_ name: String, for lease: Lease) throws(Refusal) -> Position {
+    mutating func claimTrigger(_ name: String, on pattern: TreePattern, for lease: Lease) throws(Refusal) -> Position {
         try leases.check(lease)
         let known = triggers[Key(name)]
+        if let known, known.pattern != pattern.text {
+            throw Refusal(.invalid, "trigger \(name) exists for \(TreePath(key: known.pattern)); delete it first")
+        }
         if let known, known.lease != lease, leases.entries[known.lease.id] != nil {
             throw Refusal(.triggerTaken, "another process runs trigger \(name)")
         }
@@ -22,7 +27,7 @@ extension Tree {
             try Limits.check(triggers.count + 1, "triggers", atMost: Limits.triggers, "triggers")
         }
         let position = known?.position ?? Position(revision: revision + 1)
-        triggers.put(Trigger(key: Key(name), lease: lease, position: position))
+        triggers.put(Trigger(key: Key(name), pattern: pattern.text, lease: lease, position: position))
         return position
     }
 
@@ -33,6 +38,17 @@ extension Tree {
         }
         trigger.position = max(trigger.position, position)
         triggers.put(trigger)
+    }
+
+    /// Moves the triggers that have handled everything past a jump of the revision.
+    mutating func carryTriggers(over raised: Int64) {
+        let all = triggers
+        all.visit(from: nil) { trigger in
+            var moved = trigger
+            moved.position = Position(revision: raised + 1)
+            if trigger.position.revision > revision { triggers.put(moved) }
+            return true
+        }
     }
 
     /// How far the slowest trigger is behind, and how many have lost their position.

@@ -53,7 +53,8 @@ public struct Tree: StateMachine {
         case .revoke(let lease): try revoke(lease)
         case .compact(let revision): try compact(to: revision)
         case .raiseRevision(let revision): try raiseRevision(to: revision)
-        case .claimTrigger(let name, let lease): return .position(try claimTrigger(name, for: lease))
+        case .claimTrigger(let name, let lease, let pattern):
+            return .position(try claimTrigger(name, on: pattern, for: lease))
         case .moveTrigger(let name, let lease, let position): try moveTrigger(name, of: lease, to: position)
         case .deleteTrigger(let name): return .deleted(count: deleteTrigger(name) ? 1 : 0, previous: [])
         case .tidy(let round): if round == tidyRound { tidy(at: time, &effects) }
@@ -74,20 +75,23 @@ public struct Tree: StateMachine {
     }
 
     public func tick(at time: LeaderTime, effects: inout Effects) {
-        if needsSweep || history.isDue(at: time) { effects.append(Command.tidy(round: tidyRound)) }
+        if needsSweep || history.isDue(at: time, isTooLong: isHistoryTooLong) {
+            effects.append(Command.tidy(round: tidyRound))
+        }
     }
 
     /// Does a bounded part of the work that no client waits for, and has the leader go on at once if more is left.
     private mutating func tidy(at time: LeaderTime, _ effects: inout Effects) {
         tidyRound += 1
         let hasMoreExpiries = expire()
-        history.advance(to: time)
+        history.advance(to: time, newest: revision)
         sweep(atMost: Limits.operations)
         if hasMoreExpiries || needsSweep { effects.append(Command.tidy(round: tidyRound)) }
     }
 
     private mutating func finishEntry(after before: Int64, at time: LeaderTime, _ effects: inout Effects) {
         if revision > before { history.note(revision, at: time, keptFor: settings.historySeconds) }
+        history.advance(to: time, newest: revision)
         sweep(atMost: 100)
         guard !leases.isTimerSet, leases.count > 0 || records.dependents.count > records.ownedCount else { return }
         leases.isTimerSet = true
@@ -119,7 +123,7 @@ public struct Tree: StateMachine {
     }
 
     /// About how much memory the state takes without its history.
-    var liveBytes: Int { records.liveBytes + 128 * leases.count + 512 * triggers.count }
+    var liveBytes: Int { records.liveBytes + 128 * leases.count + 1_500 * triggers.count }
     var byteCount: Int { liveBytes + records.historyBytes }
 
     public var estimatedLiveBytes: Int? { byteCount }

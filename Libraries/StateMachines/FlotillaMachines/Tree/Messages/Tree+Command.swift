@@ -16,7 +16,7 @@ extension Tree {
         /// Jumps to a higher revision, and drops the history before it.
         case raiseRevision(Int64)
         /// Takes a trigger for as long as a lease lasts. The outcome is its position.
-        case claimTrigger(String, Lease)
+        case claimTrigger(String, Lease, on: TreePattern)
         /// Stores the position of a trigger.
         case moveTrigger(String, Lease, to: Position)
         case deleteTrigger(String)
@@ -53,10 +53,11 @@ extension Tree.Command: WireCodable {
         case .revoke(let lease): buffer.write(tag: 4, lease)
         case .compact(let revision): buffer.write(tag: 5, revision)
         case .raiseRevision(let revision): buffer.write(tag: 6, revision)
-        case .claimTrigger(let name, let lease):
+        case .claimTrigger(let name, let lease, let pattern):
             buffer.write(tag: 7)
             buffer.writeWholeText(name)
             lease.encode(into: &buffer)
+            pattern.encode(into: &buffer)
         case .moveTrigger(let name, let lease, let position):
             buffer.write(tag: 8)
             buffer.writeWholeText(name)
@@ -77,7 +78,9 @@ extension Tree.Command: WireCodable {
         case 4: self = .revoke(try Tree.Lease(from: &reader))
         case 5: self = .compact(try reader.integer())
         case 6: self = .raiseRevision(try reader.integer())
-        case 7: self = .claimTrigger(try reader.triggerName(), try Tree.Lease(from: &reader))
+        case 7:
+            self = .claimTrigger(
+                try reader.triggerName(), try Tree.Lease(from: &reader), on: try TreePattern(from: &reader))
         case 8:
             self = .moveTrigger(
                 try reader.triggerName(), try Tree.Lease(from: &reader), to: try Tree.Position(from: &reader))

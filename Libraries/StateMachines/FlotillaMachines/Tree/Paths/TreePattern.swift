@@ -27,7 +27,9 @@ public struct TreePattern: ExpressibleByStringInterpolation, Equatable, Sendable
 
     public init(stringInterpolation text: TreeInterpolation) { self.init(text.tokens, isWellFormed: text.isWellFormed) }
 
-    public var description: String { String(decoding: TreeInterpolation.bytes(of: tokens), as: UTF8.self) }
+    var text: Tree.Key { Tree.Key(TreeInterpolation.bytes(of: tokens)) }
+
+    public var description: String { String(decoding: text.bytes, as: UTF8.self) }
 
     package func check() throws(Tree.Refusal) {
         try Tree.Limits.check(tokens.count, "bytes in a pattern", atMost: Tree.Limits.patternBytes, "patternBytes")

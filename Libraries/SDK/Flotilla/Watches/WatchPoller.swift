@@ -5,17 +5,14 @@ import FlotillaWire
 import ServiceLifecycle
 
 /// Sends the queries by which a client follows a cluster, through elections and lost connections.
-struct ClusterFollower<Machine: StateMachine>: Sendable {
+struct WatchPoller<Machine: StateMachine>: Sendable {
     private var cluster: ClusterClient<Machine>
-    private var identity: ClusterID?
     private var pace = WatchPace()
     private let start = ContinuousClock.now
-    private var last: (server: ServerUID, index: LogIndex)?
+    private var lastIndex = LogIndex.zero
 
-    /// - Parameter identity: the cluster that is meant; `nil` for the first that answers.
-    init(of cluster: ClusterClient<Machine>, identity: ClusterID? = nil) {
+    init(of cluster: ClusterClient<Machine>) {
         self.cluster = cluster
-        self.identity = identity
         // These queries wait by design, so their times and timeouts would spoil the application's metrics.
         self.cluster.observer = nil
     }
@@ -29,8 +26,8 @@ struct ClusterFollower<Machine: StateMachine>: Sendable {
         do {
             let result = try await cluster.ask(
                 query, consistency: step.consistency, after: step.after, timeout: WatchPace.patience)
-            if result.server != last?.server { identity = try await cluster.confirm(identity) }
-            last = (result.server, result.index)
+            cluster = try await cluster.pinned()
+            lastIndex = result.index
             return result.answer
         } catch let error as FlotillaError where error.isWorthWaiting {
             pace.failed()
@@ -39,19 +36,7 @@ struct ClusterFollower<Machine: StateMachine>: Sendable {
     }
 
     mutating func note(hasNews: Bool, hasMore: Bool = false) {
-        pace.answered(at: last?.index ?? .zero, hasNews: hasNews, hasMore: hasMore, now: .now - start)
-    }
-}
-
-extension ClusterClient {
-    /// Returns the identity of the cluster that has just answered, and throws if another one was expected.
-    @discardableResult
-    func confirm(_ expected: ClusterID?) async throws(FlotillaError) -> ClusterID? {
-        let found = try await knownIdentity()
-        guard expected == nil || found == expected else {
-            throw FlotillaError(.deleted, "cluster \(name) was replaced by another one of its name")
-        }
-        return found
+        pace.answered(at: lastIndex, hasNews: hasNews, hasMore: hasMore, now: .now - start)
     }
 }
 
