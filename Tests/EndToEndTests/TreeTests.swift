@@ -27,6 +27,22 @@ import Testing
         }
     }
 
+    @Test func `an archived tree is restored with its history and its lifetimes`() async throws {
+        try await ArchiverStage.with(1) { stage in
+            try await stage.cluster.must("cluster start tree --machine tree --members n1")
+            for value in 1...2 { try await stage.cluster.must("put /a \(value) --ttl 900 --cluster tree") }
+            _ = try stage.startArchiver()
+            _ = try await eventually("a snapshot of the tree is there") { () -> Bool? in
+                try await stage.list().contains { $0["cluster"] as? String == "tree" } ? true : nil
+            }
+            let restored = try await stage.restore(
+                "--from", "tree", "--to-index", "latest", "--cluster", "back", "--members", "n1")
+            try #require(restored.status == 0, "\(restored.error)")
+            #expect(try await stage.cluster.must("watch --after 1 --count 1 --cluster back") == "2\tput\t/a\t1\n")
+            #expect(try await stage.cluster.must("tree /a --cluster back") == "/a = 2  (ttl 900)\n")
+        }
+    }
+
     @Test func `an instance of the example sees another come and die`() async throws {
         try await LocalCluster.with(3) { fleet in
             try await fleet.must("cluster start services --machine tree --members n1,n2,n3")

@@ -5,6 +5,20 @@ import Testing
 
 /// Clusters that a program creates beside its store.
 @Suite(.serialized, .timeLimit(.minutes(3))) struct TenantTests {
+    @Test func `each host watches a tree that one of them writes`() async throws {
+        try await Fleet.run(3) { fleet in
+            try fleet.start(0, 1, 2)
+            for host in 0..<3 { try await fleet[host].waitForLeader() }
+            let writer = try await fleet[0].client.create("tree", of: Tree.self, timeout: .seconds(30))
+            for host in 0..<3 {
+                let tree = try fleet[host].client.tree("tree")
+                var changes = try await tree.watch("/**", timeout: .seconds(30)).makeAsyncIterator()
+                try await writer.put("/\(host)", "", timeout: .seconds(30))
+                #expect(try await changes.next()?.path.parts == ["\(host)"])
+            }
+        }
+    }
+
     @Test func `all hosts see the clusters that any of them creates`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0, 1, 2)
