@@ -29,6 +29,7 @@ struct Discovery {
         while true {
             let known = instances.values.map { path, instance in "\(path.parts[1])=\(instance.address)" }
             FileHandle.standardOutput.write(Data("instances: \(known.sorted().joined(separator: " "))\n".utf8))
+            // The pause only limits the output.
             try await Task.sleep(for: .seconds(1))
         }
     }

@@ -121,6 +121,7 @@ extension ClusterClient where Machine == Tree {
             guard .now + longestPause < deadline else {
                 throw FlotillaError(.timeout, "each attempt of the transaction had a conflict until the deadline")
             }
+            // A random back-off keeps rivals from colliding again.
             try await Task.sleep(for: longestPause * Double.random(in: 0...1))
             longestPause = min(longestPause * 2, .milliseconds(200))
         }

@@ -67,6 +67,7 @@ private struct TriggerRun {
             let reply = try await send(.claimTrigger(name, lease, on: pattern))
             if case .position(let position) = reply.outcome { return position }
             if reply.refusal?.reason != .triggerTaken { _ = try reply.accepted() }
+            // The end of the holder's lease makes no change that could be watched, so this process polls.
             try await Task.sleep(for: .seconds(1))
         }
     }

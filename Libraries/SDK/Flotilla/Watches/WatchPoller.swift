@@ -53,6 +53,7 @@ nonisolated(nonsending) func persistently<Value>(
 ) async throws -> Value {
     while true {
         do { return try await call() } catch let error as FlotillaError where error.isWorthWaiting {
+            // A back-off, since some errors come at once.
             try await Task.sleep(for: .milliseconds(250))
         }
     }
