@@ -42,4 +42,22 @@ import Testing
             _ = messages
         }
     }
+
+    @Test func `local queries move to the client's own node when that is connected later`() async throws {
+        let (home, isUp) = (try NodeName("n2"), Counted(false))
+        try await Bench.with(nodes: 2, { ($0.home, $0.connectTimeout) = (home, .milliseconds(500)) }) { cluster in
+            let second = cluster.leads(Adder(), on: cluster.nodes[1])
+            return [cluster.leads(Adder()), { isUp.value ? second($0) : [] }]
+        } _: { bench in
+            func answerer() async throws -> NodeName? {
+                try await bench.adder.ask(Nothing(), consistency: .local).name?.node
+            }
+            #expect(try await answerer() == bench.nodes[0].name)
+            isUp.change { $0 = true }
+            await bench.nodes[1].dropConnections()
+            // The session makes the client connect to its own node.
+            _ = try await bench.adder.process(1)
+            while try await answerer() != home { try Task.checkCancellation() }
+        }
+    }
 }

@@ -33,7 +33,7 @@ public struct ClientConfiguration: Sendable {
     public var sessionLease: Duration?
     /// The client's own node, such as the one in the same process; `nil` by default. A state machine can have the
     /// member on that node send messages to the client (`isLocal` of `Effects.send`), and `Replier.local` waits for
-    /// that member.
+    /// that member. Local queries prefer it.
     public var home: NodeName?
     /// The identities of the clusters that are meant by some names. It is needed only for a name that several clusters have
     /// (`FlotillaError.Code.ambiguousName`). Empty by default.

@@ -144,6 +144,10 @@ extension ClientCore {
             answerLeaderWaiters(of: cluster)
             stopLocatingIfFound(cluster)
             if cluster.isLocating { ask(cluster, at: link.key.address) }
+            // Local queries return to the client's own node once that has answered.
+            if isHome(link.key.address), let local = cluster.local, local.id?.node != configuration.home {
+                ask(cluster, LocateQuestion(address: link.key.address, waits: false))
+            }
         }
         retryAttachAtHome()
         flush(clusters)

@@ -78,7 +78,7 @@ extension ClientCore {
         return nil
     }
 
-    private func isHome(_ address: NodeAddress) -> Bool {
+    func isHome(_ address: NodeAddress) -> Bool {
         configuration.home != nil && link(address, lane: 0).node?.name == configuration.home
     }
 }
