@@ -1,3 +1,4 @@
+import Flotilla
 import Foundation
 import Testing
 
@@ -54,6 +55,29 @@ import Testing
                 }
                 second.signal(SIGKILL)
                 _ = try await eventually("one is left") { first.printed.hasSuffix("a=host:1\n") ? true : nil }
+            }
+        }
+    }
+
+    @Test(.withoutCertificates("its fleet has certificates of its own"))
+    func `the right to read allows watches, and no write in a command or in a query`() async throws {
+        try await CertificateFolder.with { certificates in
+            try certificates.put("client/app read tree\nclient/ops admin *\n", "access")
+            let access = ["--access-file", certificates.directory("access")]
+            try await LocalCluster.with(1, flags: access, ownFlags: certificates.flags) { fleet in
+                let ops = try await certificates.client("ops", to: fleet.endpoints)
+                _ = try await ops.startCluster(try ClusterName("tree"), machine: "tree", nodes: fleet.names)
+                let app = try await certificates.client("app", to: fleet.endpoints)
+                let tree = try app.tree("tree")
+                var changes = try await tree.watch("/**").makeAsyncIterator()
+                try await ops.tree("tree").put("/a", "1")
+                #expect(try await changes.next()?.new?.string == "1")
+                let error = await #expect(throws: FlotillaError.self) { try await tree.put("/a", "2") }
+                #expect(error?.code == .forbidden)
+                _ = try await tree.query(.perform(.delete(Tree.Delete(Tree.KeyRange(prefix: [])))))
+                #expect(try await tree.get("/a")?.string == "1")
+                await app.shutdown()
+                await ops.shutdown()
             }
         }
     }

@@ -39,4 +39,18 @@ import Tracing
         let isObserved = Telemetry(tracer: NoOpTracer(), metrics: NOOPMetricsHandler.instance).observer() != nil
         #expect(!isObserved)
     }
+
+    @Test func `the calls of a tree are spans, and the waiting query of a watch is none`() async throws {
+        try await withNode("tree") { node, _ in
+            let (client, tracer) = (try await anotherClient(of: node), InMemoryTracer())
+            _ = client.companion("telemetry") { Telemetry(tracer: tracer, metrics: TestMetrics()) }
+            let tree = try client.tree("tree")
+            var changes = try await tree.watch("/a").makeAsyncIterator()
+            try await tree.put("/a", "b")
+            _ = try await changes.next()
+            try await tree.transaction { try $0.delete("/a") }
+            #expect(Set(tracer.finishedSpans.map(\.operationName)) == ["watch tree", "put tree", "commit tree"])
+            await client.shutdown()
+        }
+    }
 }
