@@ -71,17 +71,16 @@ struct HeldLease: Sendable {
 
     /// Runs the work to its end.
     ///
-    /// - Returns: `nil` if it was cancelled because the lease was lost.
+    /// - Returns: `nil` if the lease was not certain up to that end.
     private func race<Value: Sendable>(
         _ work: @escaping @Sendable (Tree.Lease) async throws -> Value, until stop: Signal
     ) async -> Result<Value, any Error>? {
         // Renewals go on while cancelled work cleans up, so they have a task of their own.
         let renewals = Task {
-            await keepAlive()
-            stop.raise()
+            defer { stop.raise() }
+            return await keepAlive()
         }
-        defer { renewals.cancel() }
-        return await withTaskGroup(of: Result<Value, any Error>?.self) { group in
+        let result: Result<Value, any Error>? = await withTaskGroup(of: Result<Value, any Error>?.self) { group in
             group.addTask {
                 do { return .success(try await work(lease)) } catch { return .failure(error) }
             }
@@ -93,10 +92,16 @@ struct HeldLease: Sendable {
             for await result in group where result != nil || !Task.isCancelled { return result }
             return nil
         }
+        // In a process that was suspended, the work may end before the renewals notice the time.
+        let end = ContinuousClock.now
+        renewals.cancel()
+        return await end < renewals.value ? result : nil
     }
 
-    /// Returns when the lease is no longer certain, or the task is cancelled.
-    private func keepAlive() async {
+    /// Renews the lease until it is no longer certain, or the task is cancelled.
+    ///
+    /// - Returns: until when it was certain.
+    private func keepAlive() async -> ContinuousClock.Instant {
         var (certainUntil, next) = (start + duration * 0.8, start + duration / 4)
         // The sleep fails only if the task is cancelled.
         while (try? await Task.sleep(until: min(next, certainUntil))) != nil, .now < certainUntil {
@@ -109,9 +114,10 @@ struct HeldLease: Sendable {
                 next = .now + .milliseconds(100)
                 continue
             }
-            if reply.outcome == .leases([]) { return }
+            if reply.outcome == .leases([]) { return start }
             (certainUntil, next) = (sent + duration * 0.8, sent + duration / 4)
         }
+        return certainUntil
     }
 
     /// - Returns: `false` if the lease had ended before.
