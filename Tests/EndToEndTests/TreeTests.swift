@@ -74,7 +74,8 @@ import Testing
                 #expect(try await changes.next()?.new?.string == "1")
                 let error = await #expect(throws: FlotillaError.self) { try await tree.put("/a", "2") }
                 #expect(error?.code == .forbidden)
-                _ = try await tree.query(.perform(.delete(Tree.Delete(Tree.KeyRange(prefix: [])))))
+                let answer = try await tree.query(.perform(.delete(Tree.Delete(Tree.KeyRange(prefix: [])))))
+                #expect(throws: FlotillaError.self) { try answer.accepted() }
                 #expect(try await tree.get("/a")?.string == "1")
                 await app.shutdown()
                 await ops.shutdown()
