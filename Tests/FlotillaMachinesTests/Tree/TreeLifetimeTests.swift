@@ -82,4 +82,22 @@ struct TreeLifetimeTests {
         try runner.send(.raiseRevision(20))
         #expect(runner.tree.overview.contains(NamedValue("tree_compacted_triggers", 1)))
     }
+
+    @Test func `an announcement makes no revision, and lasts as long as its session`() throws {
+        let runner = TreeRunner()
+        #expect(try runner.send(.announce([0])).reason == .invalid)
+        for (session, content) in [(1, 1), (2, 2), (1, 3)] {
+            runner.session = SessionID(UInt64(session))
+            try runner.send(.announce([UInt8(content)]))
+        }
+        #expect(try runner.send(.announce(Array(repeating: 0, count: 2_049))).reason == .tooLarge)
+        try runner.restart()
+        #expect(runner.tree.status.announcements.map(\.content) == [[2], [3]] && runner.tree.revision == 1)
+        #expect(try runner.ask(.status).outcome == .status(runner.tree.status))
+        var effects = Effects()
+        runner.tree.entered(.leader, effects: &effects)
+        #expect(effects.list.count == 2)
+        runner.tree.handle(.down(SessionID(2), .ended), at: runner.context, effects: &effects)
+        #expect(runner.tree.status.announcements.map(\.content) == [[3]])
+    }
 }

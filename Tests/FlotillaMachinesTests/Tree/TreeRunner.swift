@@ -9,6 +9,7 @@ import Testing
 final class TreeRunner {
     var tree: Tree
     var term: Term = 1
+    var session: SessionID?
     var time = LeaderTime(nanosecondsSince1970: 0)
     private(set) var isTimerSet = false
     /// Whether the leader's own commands are lost.
@@ -16,7 +17,7 @@ final class TreeRunner {
 
     init(_ settings: Tree.Settings = Tree.Settings()) { tree = Tree(settings: settings) }
 
-    private var context: ApplyContext { ApplyContext(index: 1, term: term, time: time, machineVersion: 0) }
+    var context: ApplyContext { ApplyContext(index: 1, term: term, time: time, machineVersion: 0, session: session) }
 
     @discardableResult func send(_ command: Tree.Command) throws -> Tree.Outcome {
         var effects = Effects()

@@ -45,4 +45,31 @@ struct WatchHubTests {
         pace.answered(at: 20, hasNews: true, hasMore: false, now: .seconds(6))
         #expect(pace.step == WatchPace.Step(pause: .zero, consistency: .leader, after: AppliedEntry(index: 21)))
     }
+
+    @Test func `only a watch that is level with the hub has progress`() throws {
+        var hub = WatchHub(after: 1)
+        let (busy, quiet) = (
+            hub.add([.key("a")], from: start, wantsProgress: false),
+            hub.add([.key("b")], from: start, wantsProgress: false)
+        )
+        let future = hub.add([.all], from: Tree.Position(revision: 9), wantsProgress: false)
+        for number in try poll(&hub) { _ = hub.next(for: number) }
+        try runner.put("a")
+        _ = try poll(&hub)
+        #expect([busy, quiet, future].map(hub.progress) == [nil, 2, nil])
+        _ = hub.next(for: busy)
+        #expect(hub.progress(of: busy) == 2)
+    }
+
+    @Test func `many watches that begin during a query need no queries of their own`() throws {
+        var hub = WatchHub(after: 1)
+        _ = hub.add([.key("first")], from: start, wantsProgress: false)
+        let open = hub.request()
+        let late = (0..<100).map { hub.add([.key("\($0)")], from: start, wantsProgress: false) }
+        try runner.put("0")
+        #expect(hub.receive(try runner.ask(.changes(try #require(open)))).hasMore)
+        _ = try poll(&hub)
+        let page = Tree.ChangePage(changes: try runner.changes(from: 2), next: Tree.Position(revision: 3))
+        #expect(late.map { hub.next(for: $0) } == [.page(page)] + Array(repeating: .wait, count: 99))
+    }
 }

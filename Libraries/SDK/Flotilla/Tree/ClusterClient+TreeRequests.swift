@@ -49,7 +49,9 @@ extension Tree.Reply {
 }
 
 extension Tree.Outcome {
-    static var unexpected: FlotillaError { FlotillaError(.internalError, "the tree's reply does not fit the request") }
+    package static var unexpected: FlotillaError {
+        FlotillaError(.internalError, "the tree's reply does not fit the request")
+    }
 
     package func asPage() throws -> Tree.Page {
         guard case .page(let page) = self else { throw Self.unexpected }

@@ -2,39 +2,21 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// A tree as it was when a watch began.
-struct WatchOrigin: Sendable {
-    let tree: ClusterClient<Tree>
-    let revision: Int64
-    let compactedRevision: Int64
-
-    init(of tree: ClusterClient<Tree>, _ timeout: Duration?) async throws {
-        let reply = try await tree.read(.revision, as: "watch", .consistent, timeout)
-        (self.tree, revision, compactedRevision) = (try await tree.pinned(), reply.revision, reply.compactedRevision)
-    }
-}
-
 /// A place in the changes of a selection, for one task. It leaves its hub when it is released.
 final class WatchCursor: Sendable {
     private let origin: WatchOrigin
     private let selection: TreeSelection
     private let signal = Signal()
-    private let shift: WatchDesk.Shift
-    private let number: Int
+    private let watch: HubWatch
 
     /// - Parameter wantsProgress: whether it also gets empty pages, when only other keys have changed.
     init(_ origin: WatchOrigin, _ selection: TreeSelection, from start: Tree.Position, wantsProgress: Bool) {
         self.origin = origin
         self.selection = selection
-        let desk = origin.tree.client.companion("watches of \(origin.tree.name)") { WatchDesk() }
-        (shift, number) = desk.join(origin, signal) {
-            $0.add(selection.ranges, from: start, wantsProgress: wantsProgress)
-        }
+        watch = HubWatch(origin, selection.ranges, from: start, wantsProgress: wantsProgress, wake: signal.raise)
     }
 
-    deinit { leave() }
-
-    func leave() { shift.remove(number) }
+    func leave() { watch.leave() }
 
     /// Waits for the next changes. The page may be empty.
     func next() async throws -> Tree.ChangePage {
@@ -54,17 +36,8 @@ final class WatchCursor: Sendable {
     private func nextOfRanges() async throws -> Tree.ChangePage {
         while true {
             try Task.checkCancellation()
-            switch try shift.next(for: number) {
-            case .page(let page): return page
-            case .wait: guard await signal.wait() else { throw CancellationError() }
-            case .fetch(let request):
-                let reply = try await persistently {
-                    try await origin.tree.read(.changes(request), as: "watch", .consistent, nil)
-                }
-                guard case .changes(let page) = reply.outcome else { throw Tree.Outcome.unexpected }
-                shift.move(number, to: page.next)
-                return page
-            }
+            if let page = try await watch.poll() { return page }
+            guard await signal.wait() else { throw CancellationError() }
         }
     }
 }

@@ -5,11 +5,17 @@ import Synchronization
 
 /// Runs the `WatchHub` of one client for one tree, for as long as there are watches.
 final class WatchDesk: Sendable {
+    typealias Wake = @Sendable () -> Void
+
+    /// The hubs of a process get equal shares of this for their buffers.
+    private static let bufferBytes = 64 << 20
+    private static let hubCount = Atomic(0)
+
     /// One hub and its task. A failure ends it; later watches get a new one.
     final class Shift: Sendable {
         private struct State {
             var hub: WatchHub
-            var signals: [Int: Signal] = [:]
+            var wakes: [Int: Wake] = [:]
             var isOver = false
             var failure: (any Error)?
         }
@@ -19,11 +25,11 @@ final class WatchDesk: Sendable {
         fileprivate init(after revision: Int64) { state = Mutex(State(hub: WatchHub(after: revision))) }
 
         /// - Returns: the number of the watch; `nil` if the shift is over.
-        fileprivate func add(_ signal: Signal, _ add: (inout WatchHub) -> Int) -> Int? {
+        fileprivate func add(_ wake: @escaping Wake, _ add: (inout WatchHub) -> Int) -> Int? {
             state.withLock { state in
                 guard !state.isOver else { return nil }
                 let number = add(&state.hub)
-                state.signals[number] = signal
+                state.wakes[number] = wake
                 return number
             }
         }
@@ -31,37 +37,38 @@ final class WatchDesk: Sendable {
         func remove(_ number: Int) {
             state.withLock { state in
                 state.hub.remove(number)
-                state.signals[number] = nil
+                state.wakes[number] = nil
             }
         }
 
-        func next(for number: Int) throws -> WatchHub.Next {
+        func withHub<Value: Sendable>(_ body: (inout WatchHub) -> Value) throws -> Value {
             try state.withLock { state in
                 if let failure = state.failure { throw failure }
-                return state.hub.next(for: number)
+                return body(&state.hub)
             }
         }
-
-        func move(_ number: Int, to position: Tree.Position) { state.withLock { $0.hub.move(number, to: position) } }
 
         fileprivate func run(_ poller: WatchPoller<Tree>) async {
             var poller = poller
+            hubCount.add(1, ordering: .relaxed)
+            defer { hubCount.subtract(1, ordering: .relaxed) }
             do {
                 while let request = nextRequest() {
                     guard let reply = try await poller.ask(.changes(request)) else { continue }
-                    let (result, signals) = state.withLock { state in
+                    let (result, wakes) = state.withLock { state in
+                        state.hub.bufferLimit = bufferBytes / hubCount.load(ordering: .relaxed)
                         let result = state.hub.receive(reply)
-                        return (result, result.woken.compactMap { state.signals[$0] })
+                        return (result, result.woken.compactMap { state.wakes[$0] })
                     }
-                    for signal in signals { signal.raise() }
+                    for wake in wakes { wake() }
                     poller.note(hasNews: result.hasNews, hasMore: result.hasMore)
                 }
             } catch {
-                let signals = state.withLock { state in
+                let wakes = state.withLock { state in
                     (state.isOver, state.failure) = (true, error)
-                    return Array(state.signals.values)
+                    return Array(state.wakes.values)
                 }
-                for signal in signals { signal.raise() }
+                for wake in wakes { wake() }
             }
         }
 
@@ -82,12 +89,14 @@ final class WatchDesk: Sendable {
     private let current = Mutex(Current())
 
     /// Adds a watch to the running hub, or starts one.
-    func join(_ origin: WatchOrigin, _ signal: Signal, _ add: (inout WatchHub) -> Int) -> (shift: Shift, number: Int) {
+    func join(
+        _ origin: WatchOrigin, _ wake: @escaping Wake, _ add: (inout WatchHub) -> Int
+    ) -> (shift: Shift, number: Int) {
         current.withLock { current in
             var running = current.identity == origin.tree.identity ? current.shift : nil
             while true {
                 let shift = running ?? Shift(after: origin.revision)
-                guard let number = shift.add(signal, add) else {
+                guard let number = shift.add(wake, add) else {
                     running = nil
                     continue
                 }

@@ -48,7 +48,7 @@ extension FlotillaError {
 }
 
 /// Repeats a call for as long as its cluster is out of reach.
-nonisolated(nonsending) func persistently<Value>(
+package nonisolated(nonsending) func persistently<Value>(
     _ call: nonisolated(nonsending) () async throws -> Value
 ) async throws -> Value {
     while true {

@@ -78,10 +78,14 @@ extension Tree {
         history = History(startingAt: wanted)
     }
 
-    /// Refuses to grow a full tree. The changes of the newest revision alone never fill it, since nothing can drop them.
+    /// The changes of the newest revision alone never fill a tree, since nothing can drop them.
+    var isFull: Bool {
+        byteCount > settings.maxBytes && (liveBytes > settings.maxBytes || history.kept < revision || needsSweep)
+    }
+
+    /// Refuses to grow a full tree.
     func checkRoom() throws(Refusal) {
-        guard byteCount > settings.maxBytes, liveBytes > settings.maxBytes || history.kept < revision || needsSweep
-        else { return }
+        guard isFull else { return }
         throw Refusal(
             .full,
             "the tree is full: it has \(liveBytes) bytes and \(records.historyBytes) of history, the limit is "

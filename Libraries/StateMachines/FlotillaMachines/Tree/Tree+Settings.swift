@@ -70,6 +70,10 @@ extension Tree {
         public static let watchedRanges = 128
         /// The most triggers.
         public static let triggers = 10_000
+        /// The most announcements.
+        public static let announcements = 256
+        /// The longest announcement.
+        public static let announcementBytes = 2 << 10
         /// The highest revision that can be set.
         public static let revision: Int64 = 1 << 60
 

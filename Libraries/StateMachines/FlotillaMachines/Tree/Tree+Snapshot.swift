@@ -81,6 +81,7 @@ extension Tree {
         piece.writeBool(leases.isTimerSet)
         piece.write(optional: history.release)
         piece.write(all: history.marks)
+        piece.write(all: announcements)
     }
 
     private mutating func readHead(from reader: inout WireReader) throws(WireError) {
@@ -97,6 +98,7 @@ extension Tree {
         leases.isTimerSet = try reader.bool()
         history.release = try reader.optional()
         history.marks = try reader.all()
+        announcements = try reader.all()
     }
 
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) {

@@ -18,13 +18,18 @@ extension Tree {
         var reads = false
         /// The keys that must exist in the end.
         var owners: [TreePath] = []
+        /// The revisions that reads name.
+        var revisions: [Int64] = []
     }
 
     /// Runs all of an operation, or nothing of it.
     mutating func perform(_ operation: Operation, mayWrite: Bool = true) throws(Refusal) -> Outcome {
         try operation.check()
         var plan = Plan()
+        // The order of the checks decides which of two refusals a client gets. It is that of etcd.
+        if case .put(let put) = operation, case .lease(let lease)? = put.lifetime { try leases.check(lease) }
         let step = try prepare(operation, &plan)
+        for revision in plan.revisions { try checkReadable(revision) }
         guard mayWrite || !plan.writes else { throw Refusal(.invalid, "a query can't put or delete") }
         // While this copy exists, each write copies its path through the indexes. So plain writes do without.
         let before = plan.reads || !plan.owners.isEmpty ? (records, revision) : nil
@@ -45,7 +50,7 @@ extension Tree {
     private func prepare(_ operation: Operation, _ plan: inout Plan) throws(Refusal) -> Step {
         switch operation {
         case .read(let read):
-            try checkReadable(read.revision)
+            if read.revision != 0 { plan.revisions.append(read.revision) }
             plan.reads = true
             return .read(read)
         case .put(let put): return try prepare(put, &plan)

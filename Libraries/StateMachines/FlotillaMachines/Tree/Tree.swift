@@ -15,6 +15,7 @@ public struct Tree: StateMachine {
     var history: History
     var leases = Leases()
     var triggers = SharedTree<Trigger>()
+    var announcements: [Announcement] = []
     /// The newest revision.
     var revision: Int64
     /// How many changes the revision has that is being made. It is 0 between commands.
@@ -38,13 +39,13 @@ public struct Tree: StateMachine {
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
         let before = revision
         let outcome: Outcome
-        do { outcome = try run(command, at: context.time, &effects) } catch { outcome = .refused(error) }
+        do { outcome = try run(command, at: context, &effects) } catch { outcome = .refused(error) }
         finishEntry(after: before, at: context.time, &effects)
         return reply(outcome)
     }
 
     private mutating func run(
-        _ command: Command, at time: LeaderTime, _ effects: inout Effects
+        _ command: Command, at context: ApplyContext, _ effects: inout Effects
     ) throws(Refusal) -> Outcome {
         switch command {
         case .perform(let operation): return try perform(operation)
@@ -57,12 +58,14 @@ public struct Tree: StateMachine {
             return .position(try claimTrigger(name, on: pattern, for: lease))
         case .moveTrigger(let name, let lease, let position): try moveTrigger(name, of: lease, to: position)
         case .deleteTrigger(let name): return .deleted(count: deleteTrigger(name) ? 1 : 0, previous: [])
-        case .tidy(let round): if round == tidyRound { tidy(at: time, &effects) }
+        case .tidy(let round): if round == tidyRound { tidy(at: context.time, &effects) }
+        case .announce(let content): try announce(content, in: context.session, &effects)
         }
         return .done
     }
 
     public mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
+        if case .down(let session, _) = event { announcements.removeAll { $0.session == session } }
         guard case .timeout = event else { return }
         let before = revision
         leases.advanceClock(in: context.term)
@@ -71,7 +74,9 @@ public struct Tree: StateMachine {
     }
 
     public func entered(_ role: MachineRole, effects: inout Effects) {
-        if role == .leader, leases.isTimerSet { Leases.setTimer(&effects) }
+        guard role == .leader else { return }
+        if leases.isTimerSet { Leases.setTimer(&effects) }
+        for announcement in announcements { effects.monitor(announcement.session) }
     }
 
     public func tick(at time: LeaderTime, effects: inout Effects) {
@@ -115,6 +120,7 @@ public struct Tree: StateMachine {
         case .changes(let request): return .changes(try changes(request))
         case .leases(let first, let limit): return .leases(leases.list(from: first, limit: limit))
         case .keys(let lease, let start): return .page(try keys(of: lease, from: start))
+        case .status: return .status(status)
         }
     }
 

@@ -22,6 +22,8 @@ extension Tree {
         case deleteTrigger(String)
         /// The leader's own command for expiries and compaction.
         case tidy(round: Int64)
+        /// Sets the `Announcement` of the client's session.
+        case announce([UInt8])
     }
 
     /// What reads a tree.
@@ -37,6 +39,7 @@ extension Tree {
         case leases(from: Lease, limit: Int)
         /// A page of the keys of a lease.
         case keys(of: Lease, from: Key)
+        case status
     }
 }
 
@@ -67,6 +70,9 @@ extension Tree.Command: WireCodable {
             buffer.write(tag: 9)
             buffer.writeWholeText(name)
         case .tidy(let round): buffer.write(tag: 10, round)
+        case .announce(let content):
+            buffer.write(tag: 11)
+            buffer.writeBlock(ByteBuffer(bytes: content))
         }
     }
 
@@ -86,6 +92,7 @@ extension Tree.Command: WireCodable {
                 try reader.triggerName(), try Tree.Lease(from: &reader), to: try Tree.Position(from: &reader))
         case 9: self = .deleteTrigger(try reader.triggerName())
         case 10: self = .tidy(round: try reader.integer())
+        case 11: self = .announce(try reader.bytes(limit: Limits.commandBytesMax))
         case let tag: throw WireError(unknown: Self.self, tag)
         }
     }
@@ -112,6 +119,7 @@ extension Tree.Query: WireCodable {
         case .keys(let lease, let start):
             buffer.write(tag: 6, lease)
             buffer.write(treeKey: start)
+        case .status: buffer.write(tag: 7)
         }
     }
 
@@ -128,6 +136,7 @@ extension Tree.Query: WireCodable {
             }
             self = .leases(from: first, limit: limit)
         case 6: self = .keys(of: try Tree.Lease(from: &reader), from: try reader.treeKey())
+        case 7: self = .status
         case let tag: throw WireError(unknown: Self.self, tag)
         }
     }

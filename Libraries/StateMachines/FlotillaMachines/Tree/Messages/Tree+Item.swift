@@ -18,7 +18,7 @@ extension Tree {
         /// The key as a path.
         public var path: TreePath { TreePath(key: key) }
 
-        var byteCount: Int { key.bytes.count + value.readableBytes + lifetime.byteCount + 128 }
+        package var byteCount: Int { key.bytes.count + value.readableBytes + lifetime.byteCount + 128 }
     }
 
     /// When a key goes by itself.

@@ -47,7 +47,7 @@ extension Tree {
             (self.field, self.isDescending) = (field, isDescending)
         }
 
-        func areInOrder(_ first: Item, _ second: Item) -> Bool {
+        package func areInOrder(_ first: Item, _ second: Item) -> Bool {
             let (low, high) = isDescending ? (second, first) : (first, second)
             switch field {
             case .key: return low.key < high.key

@@ -22,6 +22,7 @@ extension Tree {
         case leases([LeaseState])
         case changes(ChangePage)
         case position(Position)
+        case status(Status)
         /// Nothing has changed.
         case refused(Refusal)
     }
@@ -93,6 +94,7 @@ extension Tree.Outcome: WireCodable {
             buffer.write(all: leases)
         case .changes(let page): buffer.write(tag: 7, page)
         case .position(let position): buffer.write(tag: 8, position)
+        case .status(let status): buffer.write(tag: 10, status)
         case .refused(let refusal):
             buffer.write(tag: 9)
             buffer.write(tag: refusal.reason.rawValue)
@@ -119,6 +121,7 @@ extension Tree.Outcome: WireCodable {
         case 7: self = .changes(try Tree.ChangePage(from: &reader))
         case 8: self = .position(try Tree.Position(from: &reader))
         case 9: self = .refused(Tree.Refusal(try reader.option(), try reader.string(limit: Limits.errorMessageBytes)))
+        case 10: self = .status(try Tree.Status(from: &reader))
         case let tag: throw WireError(unknown: Self.self, tag)
         }
     }

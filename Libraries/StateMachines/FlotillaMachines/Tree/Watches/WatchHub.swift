@@ -25,7 +25,8 @@ package struct WatchHub: Sendable {
         var coveredFrom: Tree.Position?
     }
 
-    private let bufferLimit: Int
+    /// A lower limit holds from the next answer on.
+    package var bufferLimit: Int
     private let pageLimit: Int
     private var watches: [Int: Watch] = [:]
     private var lastNumber = 0
@@ -37,6 +38,7 @@ package struct WatchHub: Sendable {
     private var uncovered: Set<Int> = []
     private var ranges = WatchedRanges()
     private var hasEndedWatches = false
+    private var hasDroppedAnswer = false
     /// Where the next request begins.
     private var position: Tree.Position
     /// The watched changes from `bufferStart` up to `position`.
@@ -64,8 +66,18 @@ package struct WatchHub: Sendable {
         watches[lastNumber] = Watch(ranges: ranges, given: start, cursor: start)
         behind.insert(lastNumber)
         uncovered.insert(lastNumber)
-        if wantsProgress { wantingProgress.insert(lastNumber) }
+        setWantsProgress(wantsProgress, for: lastNumber)
         return lastNumber
+    }
+
+    package mutating func setWantsProgress(_ isWanted: Bool, for number: Int) {
+        if isWanted { wantingProgress.insert(number) } else { wantingProgress.remove(number) }
+    }
+
+    /// The hub's newest whole revision, if a watch has all its changes up to there; `nil` if it is behind or ahead.
+    package func progress(of number: Int) -> Int64? {
+        guard let cursor = watches[number]?.cursor else { return nil }
+        return cursor == position || cursor < position && !behind.contains(number) ? position.revision - 1 : nil
     }
 
     package mutating func remove(_ number: Int) {
@@ -127,11 +139,15 @@ package struct WatchHub: Sendable {
     ///
     /// - Returns: the watches that may have something to do, and what `WatchPace` needs to know.
     package mutating func receive(_ reply: Tree.Reply) -> (woken: [Int], hasNews: Bool, hasMore: Bool) {
+        // Each new watch would fetch what this answer has left out. For many, it is cheaper to ask once more for all.
+        hasDroppedAnswer = uncovered.count > 8 && !hasDroppedAnswer
+        if hasDroppedAnswer { return ([], true, true) }
         if behind.isEmpty { dropBuffer() }
         var hasNews = false
         if case .changes(let page) = reply.outcome {
             for change in page.changes where keep(change) { hasNews = true }
             position = page.next
+            trimBuffer()
         } else {
             // The position is compacted. Each watch finds out by its own query whether it has lost anything.
             for number in Array(watches.keys) { fallBehind(number, at: position) }
@@ -151,11 +167,14 @@ package struct WatchHub: Sendable {
         guard isWatched else { return false }
         buffer.append(change)
         bufferBytes += change.byteCount
+        return true
+    }
+
+    private mutating func trimBuffer() {
         while bufferBytes > bufferLimit, let oldest = buffer.popFirst() {
             bufferBytes -= oldest.byteCount
             bufferStart = oldest.position.next
         }
-        return true
     }
 
     private mutating func fallBehind(_ number: Int, at first: Tree.Position) {
