@@ -31,12 +31,16 @@ let grdb = service("GRDB", of: "GRDB.swift")
 let hummingbird = service("Hummingbird", of: "hummingbird")
 let hummingbirdCore = service("HummingbirdCore", of: "hummingbird")
 let hummingbirdTLS = service("HummingbirdTLS", of: "hummingbird")
+let protobuf = service("SwiftProtobuf", of: "swift-protobuf")
+let nioHTTP2 = service("NIOHTTP2", of: "swift-nio-http2")
 let histogram = service("Histogram", of: "hdrhistogram-swift")
 
 // Switch: `make test` builds optimised code with the checks of a debug build, and takes warnings for errors.
 let isTested = Context.environment["FLOTILLA_TESTED"] != nil
 // Switch: `make demo`, `make cluster` and `make test FILTER=…` build only these targets, and what they need.
 let wantedTargets = Context.environment["FLOTILLA_TARGETS"]?.split(separator: ",").map(String.init)
+// Switch: adds `flotilla-etcd`. It is no trait, because applications that name no traits must not fetch its packages.
+let hasGateway = isTested || Context.environment["FLOTILLA_WITH_ETCD"] != nil
 // Switch: `make simulate-coverage` counts the lines of these libraries.
 let counted = Context.environment["FLOTILLA_COUNTED"]?.split(separator: " ").map(String.init) ?? []
 
@@ -195,6 +199,24 @@ let services: [Target] = [
         ]),
     program("FlotillaExporterCommand", in: "Services/exporter/Main", ["FlotillaExporter", "FlotillaServing"]),
     program("FlotillaCommand", in: "Services/ctl/Main", ["FlotillaControl"]),
+]
+
+let gateway: [Target] = [
+    part("EtcdMessages", in: "Services/etcd/Messages", [protobuf]),
+    part(
+        "FlotillaEtcd", in: "Services/etcd/Gateway",
+        [
+            "EtcdMessages", "Flotilla", "FlotillaAccess", "FlotillaSecurity", "FlotillaServing", "FlotillaText",
+            "CFlotilla", protobuf, nioHTTP2, hummingbird, hummingbirdCore, arguments, lifecycle, logging, nioCore,
+            nioPosix, crypto,
+        ]),
+    program("FlotillaEtcdCommand", in: "Services/etcd/Main", ["FlotillaEtcd", "FlotillaServing"]),
+    tests("FlotillaEtcdTests", ["FlotillaEtcd", "EtcdMessages", "Flotilla", "FlotillaServing", protobuf, arguments]),
+]
+let gatewayProducts: [Product] = [.executable(name: "flotilla-etcd", targets: ["FlotillaEtcdCommand"])]
+let gatewayPackages: [Package.Dependency] = [
+    .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
+    .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
 ]
 
 let shop: [Target.Dependency] = [
@@ -390,10 +412,10 @@ func wanted(_ all: [Target]) -> [Target] {
     return all.filter { names.contains($0.name) }
 }
 
-let targets = wanted(libraries + services + examples + testTargets)
+let targets = wanted(libraries + services + (hasGateway ? gateway : []) + examples + testTargets)
 
 // Tests start programs by the names of the products.
-let wantedProducts = products.filter { product in
+let wantedProducts = (products + (hasGateway ? gatewayProducts : [])).filter { product in
     if wantedTargets == nil { return true }
     guard let program = product as? Product.Executable else { return false }
     return program.targets.allSatisfy { name in targets.contains { $0.name == name } }
@@ -426,6 +448,6 @@ let package = Package(
         .package(url: "https://github.com/groue/GRDB.swift", from: "7.10.0"),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
-    ],
+    ] + (hasGateway ? gatewayPackages : []),
     targets: targets
 )

@@ -54,7 +54,9 @@ import Testing
         }
     }
 
-    @Test(arguments: [(VariableReader.node, "settings"), (.archiver, "backup"), (.exporter, "metrics")])
+    @Test(arguments: [
+        (VariableReader.node, "settings"), (.archiver, "backup"), (.exporter, "metrics"), (.gateway, "etcd"),
+    ])
     func `a service's variables are the settings on its page`(reader: VariableReader, page: String) throws {
         let text = try String(contentsOf: Self.root.appending(path: "docs/\(page).md"), encoding: .utf8)
         let rows = text.components(separatedBy: "\n\n").filter { $0.hasPrefix("| setting |") }

@@ -136,8 +136,3 @@ extension NodeRuntime {
         if security.failures.add(at: Self.now) { logger.notice("\(text)") }
     }
 }
-
-extension NodeAddress {
-    /// Whether only processes of this machine reach a port here.
-    var isLoopback: Bool { host == "localhost" || host == "::1" || host.hasPrefix("127.") }
-}

@@ -21,7 +21,9 @@ package struct TLSSettings: Sendable {
     private let dialling: NIOSSLContext
 
     /// Settings for both sides. This takes a while: not on an event loop.
-    package init(_ credentials: Credentials) throws {
+    ///
+    /// - Parameter protocols: what accepted connections may choose by ALPN, the preferred one first.
+    package init(_ credentials: Credentials, protocols: [String] = []) throws {
         self.credentials = credentials
         let (chain, key) = try credentials.forTLS
         let authorities = credentials.trust.current(at: credentials.checkedAt)
@@ -31,6 +33,7 @@ package struct TLSSettings: Sendable {
         Self.restrict(&server)
         // P-384 takes four times as long as these, and whoever reaches the port could ask for it.
         server.curves = [.x25519_MLKEM768, .x25519, .secp256r1]
+        server.applicationProtocols = protocols
         accepting = try NIOSSLContext(configuration: server)
         var client = TLSConfiguration.makeClientConfiguration()
         client.certificateChain = chain
@@ -52,6 +55,15 @@ package struct TLSSettings: Sendable {
     /// The handler for a connection that was accepted. It asks for a certificate and lets BoringSSL look at it, whose alert
     /// tells the other side what is wrong.
     package func acceptingHandler() -> NIOSSLServerHandler { NIOSSLServerHandler(context: accepting) }
+
+    /// Encrypts an accepted connection that is not active yet. Call it on the connection's event loop.
+    ///
+    /// - Parameter limit: how long the handshake may take.
+    package func secure(accepted channel: any Channel, within limit: TimeAmount) throws -> TLSBoundary {
+        let boundary = TLSBoundary(on: channel.eventLoop, limit: limit) { _ in nil }
+        try channel.pipeline.syncOperations.addHandlers([acceptingHandler(), boundary])
+        return boundary
+    }
 
     /// Makes a connection encrypted that is being dialled, before its user is added.
     ///

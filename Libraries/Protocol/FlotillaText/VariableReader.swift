@@ -6,6 +6,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
     case node = "flotilla-node"
     case archiver = "flotilla-archiver"
     case exporter = "flotilla-exporter"
+    case gateway = "flotilla-etcd"
     case storeNode = "StoreNode"
     case storeService = "StoreService"
 
@@ -32,6 +33,11 @@ package enum VariableReader: String, CaseIterable, Sendable {
                 "DATABASE", "CLUSTERS", "INTERVAL", "KEEP", "KEEP_DAYS", "LEVEL", "SNAPSHOTS_ONLY", "COPY_COMMAND",
             ]
         case .exporter: Self.ofServices + ["TIMEOUT", "DETAILS", "DETAIL_LIMIT"]
+        case .gateway:
+            Self.ofServices + [
+                "CLUSTER", "STORE", "STORE_BY_CERTIFICATE", "ADVERTISE_CLIENT_URL", "NAME", "HOME", "ACCESS_FILE",
+                "PROGRESS_INTERVAL_SECONDS", "BUFFER_MAX_BYTES", "METRICS_LISTEN",
+            ]
         case .storeNode: ["LISTEN", "NAME", "DATA_DIR", "CERTS_DIR", "ACCESS_FILE", "TLS", "STORE_ID"]
         case .storeService: ["STORE_ID"]
         }
@@ -53,7 +59,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
     private static let ofScripts: Set<String> = [
         "ADVERTISE_HOST", "ARCHIVER_PORT", "BIN", "BIND", "COUNTED", "DATA", "DEMO_FILE", "EXPORTER_PORT", "FAILOVERS",
         "IMAGE", "JOBS", "MENDED", "N1_PORT", "N2_PORT", "N3_PORT", "NODE_FLAGS", "NODES_ONLY", "PLANTED", "PORTS",
-        "SYMBOLS", "TARGETS", "TRIAL", "WRITE_VECTORS",
+        "SYMBOLS", "TARGETS", "TRIAL", "WRITE_VECTORS", "WITH_ETCD", "ETCD_PORT",
     ]
     /// The prefixes of the other variables of those scripts and tests.
     private static let scriptPrefixes = [

@@ -1,3 +1,4 @@
+import ArgumentParser
 import FlotillaText
 import Foundation
 import Logging
@@ -16,6 +17,22 @@ package struct ServiceInput {
         notes =
             TypedArguments(CommandLine.arguments.dropFirst()).notes(repeatable: repeatable)
             + program.notes(on: ProcessInfo.processInfo.environment)
+    }
+
+    /// Runs a service with its settings and its logger. An error becomes one line on standard error, and an exit status.
+    package consuming func run(
+        as label: String, logLevel: String?, logFormat: String?, _ serve: (ServiceSettings, Logger) async throws -> Void
+    ) async throws {
+        do {
+            try checkEncoding()
+            let settings = ServiceSettings()
+            let logger = try settings.logger(label, level: logLevel, format: logFormat)
+            logNotes(to: logger)
+            try await serve(settings, logger)
+        } catch {
+            report(error)
+            throw ExitCode(error is ServiceSettingError || error is TypedText.Mistake ? ServiceProgram.usage : 1)
+        }
     }
 
     /// Throws if an argument or a variable is not UTF-8.

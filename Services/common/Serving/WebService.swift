@@ -47,17 +47,19 @@ package struct WebService: Service {
     /// - Throws: if it can't listen.
     package func run() async throws {
         do { try await application.run() } catch let error as IOError {
-            throw ListenFailure(address: address, reason: String(cString: strerror(error.errnoCode)))
+            throw ListenFailure(address: address, error)
         }
     }
 }
 
 /// A service can't listen on its address. It is no `FlotillaError`, so that the program ends with status 1.
-private struct ListenFailure: Error, CustomStringConvertible {
-    let address: NodeAddress
-    let reason: String
+package struct ListenFailure: Error, CustomStringConvertible {
+    package let description: String
 
-    var description: String { "can't listen on \(address): \(reason)" }
+    package init(address: NodeAddress, _ error: any Error) {
+        let reason = (error as? IOError).map { String(cString: strerror($0.errnoCode)) } ?? "\(error)"
+        description = "can't listen on \(address): \(reason)"
+    }
 }
 
 extension Response {

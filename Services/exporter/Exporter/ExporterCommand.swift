@@ -38,17 +38,8 @@ package struct ExporterCommand: AsyncParsableCommand {
 
     /// Serves until it is told to stop. Whatever keeps it from that is one line on standard error.
     package func run() async throws {
-        var input = ServiceInput(of: .exporter)
-        do {
-            try input.checkEncoding()
-            let settings = ServiceSettings()
-            let logger = try settings.logger("flotilla.exporter", level: logLevel, format: logFormat)
-            input.logNotes(to: logger)
-            try await serve(settings, logger)
-        } catch {
-            input.report(error)
-            throw ExitCode(error is ServiceSettingError || error is TypedText.Mistake ? 2 : 1)
-        }
+        try await ServiceInput(of: .exporter).run(
+            as: "flotilla.exporter", logLevel: logLevel, logFormat: logFormat, serve)
     }
 
     private func serve(_ settings: ServiceSettings, _ logger: Logger) async throws {

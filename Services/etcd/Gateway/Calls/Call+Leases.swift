@@ -1,0 +1,92 @@
+import EtcdMessages
+import Flotilla
+import Foundation
+import SwiftProtobuf
+
+/// Leases.
+extension Call {
+    func grant(_ request: LeaseGrantRequest) async throws -> LeaseResponse {
+        guard request.ttl <= Tree.Limits.leaseSeconds else { throw EtcdError.leaseTooLong }
+        while true {
+            let id = request.id == 0 ? Int64.random(in: 1 ... .max) : request.id
+            do {
+                return try responses(for: [id], in: await process(.grant(Tree.Lease(id: id), seconds: request.ttl)))[0]
+            } catch let refusal as Tree.Refusal where refusal.reason == .leaseExists && request.id == 0 {}
+        }
+    }
+
+    func revoke(_ request: LeaseID) async throws -> EmptyResponse {
+        let reply = try await process(.revoke(Tree.Lease(id: request.id)))
+        return .with { $0.header = link.header(at: reply.revision) }
+    }
+
+    /// Requests that arrive together are one command.
+    func keepAlive(_ stream: RequestStream, send: Method.Send) async throws {
+        while await stream.signal.wait() {
+            let (requests, isLast) = stream.take()
+            let ids = try requests.map { try LeaseID(request: $0).id }
+            if !ids.isEmpty {
+                let reply = try await process(.keepAlive(ids.map(Tree.Lease.init(id:))))
+                try await send(responses(for: ids, in: reply).map { try $0.encoded() })
+            }
+            if isLast { return }
+        }
+        throw CancellationError()
+    }
+
+    /// The reply lists the leases that exist, in the order of the IDs. The others get a TTL of 0.
+    private func responses(for ids: [Int64], in reply: Tree.Reply) throws -> [LeaseResponse] {
+        var (states, header) = (try reply.leases()[...], link.header(at: reply.revision))
+        return ids.map { id in
+            .with {
+                ($0.header, $0.id, $0.ttl) = (
+                    header, id, states.first?.lease.id == id ? states.removeFirst().seconds : 0
+                )
+            }
+        }
+    }
+
+    func timeToLive(_ request: LeaseTimeToLiveRequest) async throws -> LeaseTimeToLiveResponse {
+        let lease = Tree.Lease(id: request.id)
+        let reply = try await link.ask(.leases(from: lease, limit: 1)).answer
+        var response = LeaseTimeToLiveResponse()
+        (response.header, response.id, response.ttl) = (link.header(at: reply.revision), lease.id, -1)
+        guard let state = try reply.leases().first, state.lease == lease else { return response }
+        do {
+            if request.keys { response.keys = try await keys(of: lease) }
+            (response.ttl, response.grantedTtl) = (state.secondsLeft, state.seconds)
+        } catch let refusal as Tree.Refusal where refusal.reason == .leaseNotFound {}
+        return response
+    }
+
+    private func keys(of lease: Tree.Lease) async throws -> [Data] {
+        var (keys, next): ([Data], Tree.Key?) = ([], Tree.Key([]))
+        while let start = next {
+            let page = try await link.ask(.keys(of: lease, from: start)).answer.outcome.asPage()
+            try memory.add(page.items.reduce(0) { $0 + $1.byteCount })
+            keys += page.items.map { Data($0.key.bytes) }
+            next = page.next
+        }
+        return keys
+    }
+
+    func leases(_: EmptyRequest) async throws -> LeaseListResponse {
+        var (response, first) = (LeaseListResponse(), Int64.min)
+        while true {
+            let reply = try await link.ask(.leases(from: Tree.Lease(id: first), limit: Tree.Limits.readRecords)).answer
+            let ids = try reply.leases().map(\.lease.id)
+            try memory.add(ids.count * MemoryLayout<LeaseID>.stride)
+            response.header = link.header(at: reply.revision)
+            response.leases += ids.map { id in .with { $0.id = id } }
+            guard ids.count == Tree.Limits.readRecords, let last = ids.last, last < .max else { return response }
+            first = last + 1
+        }
+    }
+}
+
+extension Tree.Reply {
+    fileprivate func leases() throws -> [Tree.LeaseState] {
+        guard case .leases(let states) = outcome else { throw Tree.Outcome.unexpected }
+        return states
+    }
+}

@@ -1,0 +1,24 @@
+import EtcdMessages
+import Flotilla
+import FlotillaAccess
+import SwiftProtobuf
+
+/// What a running call works with. Its client may read the store.
+struct Call: Sendable {
+    let peer: Peer
+    let link: StoreLink
+    let memory: Reservation
+
+    /// Sends a command, if the client may write.
+    ///
+    /// - Throws: also the tree's refusal.
+    func process(_ command: Tree.Command) async throws -> Tree.Reply {
+        try peer.require(.write)
+        return try await link.process(command)
+    }
+
+    func compact(_ request: CompactionRequest) async throws -> EmptyResponse {
+        let reply = try await process(.compact(request.revision))
+        return .with { $0.header = link.header(at: reply.revision) }
+    }
+}

@@ -1,0 +1,96 @@
+import EtcdMessages
+import SwiftProtobuf
+
+/// One call of etcd's API. It takes and gives protobuf; JSON is converted on the way.
+final class Method: Sendable {
+    /// Sends answers of a stream. It returns when the connection has taken them.
+    typealias Send = @Sendable ([Encoded]) async throws -> Void
+
+    enum Handler {
+        case unary(@Sendable (Call, Encoded) async throws -> Encoded)
+        case stream(@Sendable (Call, RequestStream, @escaping Send) async throws -> Void)
+    }
+
+    /// Such as `KV/Range`.
+    let name: String
+    let request: any Message.Type
+    let response: any Message.Type
+    let handler: Handler
+    /// Its paths for JSON, below `/v3/`.
+    private let paths: [String]
+
+    private init(
+        _ name: String, _ paths: [String], _ request: any Message.Type, _ response: any Message.Type, _ handler: Handler
+    ) {
+        (self.name, self.paths, self.request, self.response, self.handler) = (name, paths, request, response, handler)
+    }
+
+    private static func unary<Request: Message, Response: Message>(
+        _ name: String, _ paths: String..., body: @escaping @Sendable (Call, Request) async throws -> Response
+    ) -> Method {
+        Method(name, paths, Request.self, Response.self, .unary { try await body($0, Request(request: $1)).encoded() })
+    }
+
+    var isStream: Bool { if case .stream = handler { true } else { false } }
+
+    private static let all: [Method] = [
+        Method(
+            "KV/Range", ["kv/range"], RangeRequest.self, RangeResponse.self,
+            .unary { try await $0.range(RangeRequest(request: $1)) }),
+        unary("KV/Put", "kv/put") { try await $0.put($1) },
+        unary("KV/DeleteRange", "kv/deleterange") { try await $0.delete($1) },
+        unary("KV/Txn", "kv/txn") { try await $0.transact($1) },
+        unary("KV/Compact", "kv/compaction") { try await $0.compact($1) },
+        Method(
+            "Watch/Watch", ["watch"], WatchRequest.self, WatchResponse.self,
+            .stream { try await WatchStream(of: $0, requests: $1, send: $2).run() }),
+        unary("Lease/LeaseGrant", "lease/grant") { try await $0.grant($1) },
+        unary("Lease/LeaseRevoke", "lease/revoke", "kv/lease/revoke") { try await $0.revoke($1) },
+        Method(
+            "Lease/LeaseKeepAlive", ["lease/keepalive"], LeaseID.self, LeaseResponse.self,
+            .stream { try await $0.keepAlive($1, send: $2) }),
+        unary("Lease/LeaseTimeToLive", "lease/timetolive", "kv/lease/timetolive") { try await $0.timeToLive($1) },
+        unary("Lease/LeaseLeases", "lease/leases", "kv/lease/leases") { try await $0.leases($1) },
+        unary("Cluster/MemberList", "cluster/member/list") { try await $0.members($1) },
+        unary("Maintenance/Status", "maintenance/status") { try await $0.status($1) },
+        unary("Maintenance/Alarm", "maintenance/alarm") { try await $0.alarms($1) },
+        unary("Maintenance/Defragment", "maintenance/defragment") { (_, _: EmptyRequest) in EmptyResponse() },
+        unary("Auth/Authenticate", "auth/authenticate") { (_, _: EmptyRequest) -> EmptyResponse in
+            throw EtcdError.noAuthentication
+        },
+    ]
+
+    private static let byName = Dictionary(uniqueKeysWithValues: all.map { ("/etcdserverpb.\($0.name)", $0) })
+
+    /// What to use in place of the calls that are not served, by the beginning of their paths.
+    private static let replacements: [(grpc: String, json: String, advice: String)] = [
+        ("/etcdserverpb.Auth/", "auth/", "there are no users; use 'flotilla certs' and an access file"),
+        ("/etcdserverpb.Cluster/", "cluster/member/", "change members with 'flotilla member'"),
+        ("/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "make backups with 'flotilla-archiver'"),
+        ("/etcdserverpb.Maintenance/Hash", "maintenance/hash", "members compare themselves; see 'flotilla overview'"),
+        ("/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer", "use 'flotilla transfer-leadership'"),
+        ("/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", "see 'flotilla upgrade'"),
+        ("/v3lockpb.", "lock/", "use the lock of your etcd client, or 'flotilla lock'"),
+        ("/v3electionpb.", "election/", "use the election of your etcd client, or 'flotilla lock'"),
+    ]
+
+    static func at(grpcPath path: String) throws -> Method {
+        if let method = byName[path] { return method }
+        throw missing(path, replacements.first { path.hasPrefix($0.grpc) }?.advice ?? "it does not know this call")
+    }
+
+    /// - Returns: `nil` if etcd has no such path either.
+    static func at(jsonPath path: String) throws -> Method? {
+        guard let prefix = ["/v3/", "/v3beta/", "/v3alpha/"].first(where: path.hasPrefix) else { return nil }
+        let rest = String(path.dropFirst(prefix.count))
+        if let method = all.first(where: { $0.paths.contains(rest) }) { return method }
+        if let replacement = replacements.first(where: { rest.hasPrefix($0.json) }) {
+            throw missing(path, replacement.advice)
+        }
+        return nil
+    }
+
+    private static func missing(_ path: String, _ advice: String) -> EtcdError {
+        EtcdError(.unimplemented, "flotilla-etcd does not serve \(path.prefix(100)): \(advice)")
+    }
+}

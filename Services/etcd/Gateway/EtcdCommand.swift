@@ -1,0 +1,94 @@
+import ArgumentParser
+import CFlotilla
+import Flotilla
+import FlotillaServing
+import FlotillaText
+import Foundation
+import Hummingbird
+import Logging
+import ServiceLifecycle
+
+/// The command line of `flotilla-etcd`.
+package struct EtcdCommand: AsyncParsableCommand {
+    /// What `--help` says.
+    package static let configuration = CommandConfiguration(
+        commandName: "flotilla-etcd",
+        abstract: "Lets the clients of etcd use a Flotilla cluster.",
+        discussion: """
+            It serves etcd's v3 API as gRPC and as JSON on one port, and starts its cluster if no node has it. It stores \
+            nothing itself. Run one beside each node. Every option has an environment variable: FLOTILLA_ and its name in \
+            capitals, - as _.
+            """,
+        version: "\(Release.current)")
+
+    @Option(help: "Nodes to connect to; the others are found through them (default 127.0.0.1:7401).")
+    var endpoints: String?
+    @Option(help: "HOST:PORT for etcd's clients (default 127.0.0.1:2379).") var listen: String?
+    @Option(help: "The cluster that has the keys (default etcd).") var cluster: String?
+    @Option(
+        help: ArgumentHelp("Serves a cluster on a port of its own. May be repeated.", valueName: "cluster=host:port"))
+    var store: [String] = []
+    @Flag(help: "Gives the client with the certificate client/NAME the cluster etcd-NAME, and no other.")
+    var storeByCertificate = false
+    @Option(help: ArgumentHelp("The URL in the list of members. Needed with 0.0.0.0.", valueName: "url"))
+    var advertiseClientUrl: String?
+    @Option(help: "The name in the list of members (default: the URL).") var name: String?
+    @Option(help: "The node on the same host. It serves watches and serializable reads.") var home: String?
+    @Option(help: "The certificate to show to nodes and clients. Clients then need one too (see 'flotilla certs').")
+    var certsDir: String?
+    @Option(help: "What each client may do, in the format of the nodes' access file.") var accessFile: String?
+    @Option(
+        help: ArgumentHelp(
+            "How often a quiet watch with progress_notify gets a message (default 600).", valueName: "seconds"))
+    var progressIntervalSeconds: String?
+    @Option(
+        help: ArgumentHelp(
+            "Each store's limit for requests, watches and unsent answers (default 1 GiB).", valueName: "bytes"))
+    var bufferMaxBytes: String?
+    @Option(help: "HOST:PORT for /metrics of all stores and /healthz (default: none).") var metricsListen: String?
+    @Option(help: ArgumentHelp("The password for /metrics on that port; any user name will do.", valueName: "file"))
+    var webPasswordFile: String?
+    @Option(help: "trace, debug, info, notice, warning, error or critical (default info).") var logLevel: String?
+    @Option(help: "text or json (default text).") var logFormat: String?
+
+    /// For the argument parser.
+    package init() {}
+
+    /// Serves until it is told to stop.
+    package func run() async throws {
+        try await ServiceInput(of: .gateway, repeatable: ["--store"])
+            .run(as: "flotilla.etcd", logLevel: logLevel, logFormat: logFormat, serve)
+    }
+
+    private func serve(_ source: ServiceSettings, _ logger: Logger) async throws {
+        let settings = try GatewaySettings(self, source)
+        flotilla_raise_open_files_limit()
+        var security: GatewaySecurity?
+        if let directory = settings.certsDirectory {
+            security = try await GatewaySecurity(
+                certsDirectory: directory, accessFile: settings.accessFile, logger: logger)
+        }
+        let manager = ServiceManager(logger: logger)
+        let gateway = Gateway(settings, security: security, logger: logger) { urls in
+            // Whoever started the process waits for this line; it must not stay in a buffer.
+            print("ready etcd \(urls.joined(separator: " "))")
+            fflush(nil)
+            manager.tellReady()
+        }
+        let services: [(any Service)?] = [security, try await pages(of: gateway, source, logger), gateway]
+        try await ServiceProgram.group(of: services.compactMap { $0 }, under: manager, logger: logger).run()
+    }
+
+    private func pages(of gateway: Gateway, _ source: ServiceSettings, _ logger: Logger) async throws -> WebService? {
+        let password = source.text("web-password-file", webPasswordFile)
+        guard let address = try source.address("metrics-listen", metricsListen) else {
+            if password != nil { throw ServiceSettingError("web-password-file", "it needs metrics-listen") }
+            return nil
+        }
+        let security = try await WebSecurity.open(
+            certsDirectory: source.text("certs-dir", certsDir), passwordFile: password, logger: logger)
+        return try WebService(at: address, name: "flotilla-etcd", security: security, logger: logger) { router in
+            router.get("/metrics") { request, _ in Response.metrics(of: gateway.tenants.all, for: request) }
+        }
+    }
+}

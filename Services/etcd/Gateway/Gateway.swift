@@ -1,0 +1,135 @@
+import Flotilla
+import FlotillaAccess
+import FlotillaSecurity
+import FlotillaServing
+import Logging
+import NIOCore
+import NIOPosix
+import ServiceLifecycle
+import Synchronization
+
+/// Listens on the ports, and gives each connection its store.
+final class Gateway: Service {
+    private static let connectionsPerStore = 10_000
+
+    let tenants: Tenants
+    private let settings: GatewaySettings
+    private let security: GatewaySecurity?
+    private let logger: Logger
+    private let onReady: @Sendable (_ urls: [String]) -> Void
+    private let connections = Mutex<[ObjectIdentifier: any Channel]>([:])
+    /// When the next refused connection may be logged, and how many were not.
+    private let refusals = Mutex((next: NIODeadline.now(), unlogged: 0))
+
+    init(
+        _ settings: GatewaySettings, security: GatewaySecurity?, logger: Logger,
+        onReady: @escaping @Sendable (_ urls: [String]) -> Void
+    ) {
+        (self.settings, self.security, self.logger, self.onReady) = (settings, security, logger, onReady)
+        tenants = Tenants(settings, logger: logger)
+    }
+
+    func run() async throws {
+        var sockets: [any Channel] = []
+        for port in settings.ports { sockets.append(try await listen(on: port)) }
+        let urls = zip(settings.ports, sockets).map { $0.url(boundTo: $1.localAddress?.port) }
+        for (port, (socket, url)) in zip(settings.ports, zip(sockets, urls)) {
+            // Such a store is always open, so that clients find this gateway in the list of members.
+            if let cluster = port.cluster { _ = try tenants.open(cluster, at: url, for: socket) }
+        }
+        onReady(urls)
+        // A cancellation stops it in the same way.
+        try? await gracefulShutdown()
+        for socket in sockets { socket.close(promise: nil) }
+        for tenant in tenants.all { tenant.endStreams() }
+        await closeConnections()
+        await tenants.closeAll()
+    }
+
+    private func listen(on port: GatewaySettings.Port) async throws -> any Channel {
+        if security == nil, !port.address.isLoopback {
+            logger.warning("anyone who reaches \(port.address) can read and change all keys; set certs-dir")
+        }
+        let all = MultiThreadedEventLoopGroup.singleton
+        // The connections of a store share the thread of its client, if the port tells the store.
+        let bootstrap = ServerBootstrap(group: port.cluster == nil ? all : all.next())
+            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .serverChannelOption(.backlog, value: 1_024)
+            .serverChannelInitializer { socket in
+                socket.eventLoop.makeCompletedFuture {
+                    try socket.pipeline.syncOperations.addHandler(AcceptBackoffHandler())
+                }
+            }
+            .childChannelOption(.socketOption(.so_keepalive), value: 1)
+            .childChannelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture { try self.accept(channel, on: port) }
+            }
+        do {
+            return try await bootstrap.bind(host: port.address.host, port: Int(port.address.port)).get()
+        } catch { throw ListenFailure(address: port.address, error) }
+    }
+
+    private func accept(_ channel: any Channel, on port: GatewaySettings.Port) throws {
+        let (id, origin) = (ObjectIdentifier(channel), channel.remoteAddress?.ipAddress ?? "an unknown address")
+        connections.withLock { $0[id] = channel }
+        channel.closeFuture.whenComplete { _ in self.connections.withLock { $0[id] = nil } }
+        let boundary = try security?.tls.secure(accepted: channel, within: .seconds(10))
+        boundary?.opened.whenFailure { self.logRefusal(of: origin, "\($0)") }
+        let handler = ProtocolSwitch { [self] isHTTP2 in
+            do {
+                let peer = try admit(channel, named: boundary?.name, on: port)
+                guard isHTTP2 else { return JSONResponder.add(to: channel, for: peer, logger: logger) }
+                try GRPCConnection.add(to: channel, for: peer)
+            } catch {
+                logRefusal(of: origin, EtcdError(error).message)
+                throw error
+            }
+        }
+        try channel.pipeline.syncOperations.addHandler(handler)
+    }
+
+    private func admit(_ channel: any Channel, named name: CertifiedName?, on port: GatewaySettings.Port) throws -> Peer
+    {
+        let cluster = try port.cluster ?? cluster(of: name)
+        let identity = name.flatMap { name in security.map { (name: name, security: $0) } }
+        // Whoever has no right must not start a cluster, or use up the connections of one.
+        if let name, let refusal = security?.grants(to: name)?.refusal(of: .observe, to: cluster) {
+            throw EtcdError(.permissionDenied, refusal)
+        }
+        let tenant = try tenants.open(cluster, at: port.url(boundTo: channel.localAddress?.port), for: channel)
+        channel.closeFuture.whenComplete { _ in tenant.meter.connections.subtract(1, ordering: .relaxed) }
+        guard tenant.meter.connections.add(1, ordering: .relaxed).newValue <= Self.connectionsPerStore else {
+            throw EtcdError(.resourceExhausted, "the store \(cluster) has \(Self.connectionsPerStore) connections")
+        }
+        return Peer(of: tenant, identity: identity)
+    }
+
+    private func cluster(of name: CertifiedName?) throws -> ClusterName {
+        guard case .client(let client)? = name else {
+            throw EtcdError(.permissionDenied, "only the certificate of a client names a store")
+        }
+        return try ClusterName("\(settings.cluster)-\(client)")
+    }
+
+    /// At most one line a second, since anybody can cause them.
+    private func logRefusal(of origin: String, _ reason: String) {
+        let count: Int? = refusals.withLock { refusals in
+            refusals.unlogged += 1
+            return refusals.next <= .now() ? exchange(&refusals, with: (.now() + .seconds(1), 0)).unlogged : nil
+        }
+        if let count {
+            logger.warning("refused a connection from \(origin): \(reason)", metadata: ["refused": "\(count)"])
+        }
+    }
+
+    /// Running calls get their time.
+    private func closeConnections() async {
+        let open = connections.withLock { Array($0.values) }
+        for channel in open {
+            channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())
+            channel.eventLoop.scheduleTask(in: RequestLimits.time.timeAmount) { channel.close(promise: nil) }
+        }
+        // This future never fails.
+        for channel in open { try? await channel.closeFuture.get() }
+    }
+}

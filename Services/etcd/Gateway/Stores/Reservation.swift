@@ -1,0 +1,31 @@
+import Synchronization
+
+/// The bytes that one call holds of its store's `buffer-max-bytes`. They are returned when it is released.
+final class Reservation: Sendable {
+    /// What a call counts by itself, with a short answer.
+    static let callBytes = 4 << 10
+
+    private let meter: StoreMeter
+    private let bytes = Atomic(0)
+
+    /// - Throws: `tooManyRequests` if there is no room for a call.
+    init(of meter: StoreMeter) throws {
+        self.meter = meter
+        try add(Self.callBytes)
+    }
+
+    deinit { remove(bytes.load(ordering: .relaxed)) }
+
+    /// - Throws: `tooManyRequests`; nothing is added then.
+    func add(_ count: Int) throws {
+        bytes.add(count, ordering: .relaxed)
+        guard meter.bufferBytes.add(count, ordering: .relaxed).newValue > meter.bufferLimit, count > 0 else { return }
+        remove(count)
+        throw EtcdError.tooManyRequests
+    }
+
+    func remove(_ count: Int) {
+        bytes.subtract(count, ordering: .relaxed)
+        meter.bufferBytes.subtract(count, ordering: .relaxed)
+    }
+}

@@ -1,0 +1,67 @@
+import EtcdMessages
+import Flotilla
+import Synchronization
+
+/// One cluster, and the newest state that this gateway has shown of it. A restored cluster gets a new link.
+final class StoreLink: Sendable {
+    private struct Seen {
+        var index = LogIndex.zero
+        var term = Term.zero
+        var revision: Int64 = 0
+    }
+
+    let tree: ClusterClient<Tree>
+    let own: GatewayAnnouncement
+    let events = EventCache()
+    private let clusterID: UInt64
+    private let memberID: UInt64
+    private let seen = Mutex(Seen())
+
+    /// - Parameter tree: it must be pinned.
+    init(to tree: ClusterClient<Tree>, as own: GatewayAnnouncement) {
+        (self.tree, self.own, memberID, clusterID) = (tree, own, own.memberID, max(1, tree.identity?.high ?? 0))
+    }
+
+    func header(at revision: Int64) -> ResponseHeader {
+        var header = ResponseHeader()
+        (header.clusterID, header.memberID, header.revision) = (clusterID, memberID, revision)
+        header.raftTerm = seen.withLock { seen in
+            seen.revision = max(seen.revision, revision)
+            return seen.term.rawValue
+        }
+        return header
+    }
+
+    /// - Throws: also the tree's refusal.
+    func process(_ command: Tree.Command) async throws -> Tree.Reply {
+        let result = try await tree.process(command)
+        try accept(result.reply, result.index, result.term)
+        return result.reply
+    }
+
+    /// - Parameter mayBeStale: whether any member may answer that has all that this gateway has shown.
+    /// - Throws: also the tree's refusal.
+    func ask(
+        _ query: Tree.Query, mayBeStale: Bool = false, timeout: Duration? = nil
+    ) async throws -> QueryResult<Tree.Reply> {
+        let result =
+            if mayBeStale, let local = await askAnyMember(query) { local } else {
+                try await tree.ask(query, timeout: timeout)
+            }
+        try accept(result.answer, result.index, result.term)
+        return result
+    }
+
+    /// - Returns: `nil` if the member is behind or silent. The leader is asked then.
+    private func askAnyMember(_ query: Tree.Query) async -> QueryResult<Tree.Reply>? {
+        let seen = seen.withLock { $0 }
+        let entry = AppliedEntry(index: seen.index)
+        let result = try? await tree.ask(query, consistency: .local, after: entry, timeout: .milliseconds(500))
+        return result.flatMap { $0.answer.revision >= seen.revision ? $0 : nil }
+    }
+
+    private func accept(_ reply: Tree.Reply, _ index: LogIndex, _ term: Term) throws {
+        seen.withLock { ($0.index, $0.term) = (max($0.index, index), max($0.term, term)) }
+        if case .refused(let refusal) = reply.outcome { throw refusal }
+    }
+}

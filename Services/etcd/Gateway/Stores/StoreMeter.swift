@@ -1,0 +1,68 @@
+import Flotilla
+import FlotillaServing
+import Foundation
+import Synchronization
+
+/// What the gateway counts for one store.
+final class StoreMeter: Sendable {
+    private struct Counts {
+        /// By gRPC code.
+        var calls = [UInt64](repeating: 0, count: 17)
+        var durations = [UInt64](repeating: 0, count: bounds.count + 1)
+        var seconds = 0.0
+    }
+
+    private static let bounds = [0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.1, 0.25, 1, 5]
+    /// These are shown from the start, so that Prometheus sees their first rise.
+    private static let usualCodes = [0, 8, 13, 14]
+
+    let bufferLimit: Int
+    let bufferBytes = Atomic(0)
+    let connections = Atomic(0)
+    let watches = Atomic(0)
+    let compactedWatches = Atomic(0)
+    private let counts = Mutex(Counts())
+
+    init(bufferLimit: Int) { self.bufferLimit = bufferLimit }
+
+    func noteEnd(with error: EtcdError?) { counts.withLock { $0.calls[error?.code.rawValue ?? 0] += 1 } }
+
+    func note(duration: Duration) {
+        let seconds = duration / .seconds(1)
+        counts.withLock { counts in
+            counts.durations[Self.bounds.firstIndex { seconds <= $0 } ?? Self.bounds.count] += 1
+            counts.seconds += seconds
+        }
+    }
+
+    /// The page `/metrics`.
+    static func text(of tenants: [Tenant], as format: MetricsText.Format) -> String {
+        var text = MetricsText(format)
+        let fields = (try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8))?.split(separator: " ")
+        if let pages = fields?.dropFirst().first.flatMap({ Double($0) }) {
+            text.add(
+                "process_resident_memory_bytes", .gauge, "Memory of the gateway.", [], pages * Double(getpagesize()))
+        }
+        for tenant in tenants { tenant.meter.write(into: &text, [("cluster", "\(tenant.name)")]) }
+        return text.text
+    }
+
+    private func write(into text: inout MetricsText, _ labels: [MetricsText.Label]) {
+        let counts = counts.withLock { $0 }
+        for (code, count) in counts.calls.enumerated() where count > 0 || Self.usualCodes.contains(code) {
+            text.add(
+                "flotilla_etcd_calls_total", .counter, "Calls that have ended, by gRPC code.",
+                labels + [("code", "\(code)")], Double(count))
+        }
+        text.add(
+            "flotilla_etcd_call_seconds", histogram: "Duration of calls, without streams.", labels, bounds: Self.bounds,
+            counts: counts.durations, sum: counts.seconds)
+        func add(_ name: String, _ kind: MetricsText.Kind, _ help: String, _ value: borrowing Atomic<Int>) {
+            text.add("flotilla_etcd_" + name, kind, help, labels, Double(value.load(ordering: .relaxed)))
+        }
+        add("connections", .gauge, "Open connections of clients.", connections)
+        add("watches", .gauge, "Open watches.", watches)
+        add("compacted_watches_total", .counter, "Watches that ended because of a compaction.", compactedWatches)
+        add("buffer_bytes", .gauge, "Requests, watches and unsent answers in memory.", bufferBytes)
+    }
+}

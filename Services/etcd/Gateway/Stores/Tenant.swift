@@ -1,0 +1,139 @@
+import EtcdMessages
+import Flotilla
+import FlotillaAccess
+import Logging
+import NIOCore
+import SwiftProtobuf
+import Synchronization
+
+/// A store that the gateway serves. It has its own client, so that it shares no queue with other stores.
+final class Tenant: Sendable {
+    private struct State {
+        var link: StoreLink?
+        var failure = EtcdError.noLeader
+        var streams: [ObjectIdentifier: (stream: RequestStream, peer: Peer)] = [:]
+        var isStopping = false
+    }
+
+    let name: ClusterName
+    let settings: GatewaySettings
+    let meter: StoreMeter
+    private let url: String
+    private let client: FlotillaClient
+    private let logger: Logger
+    private let state = Mutex(State())
+
+    init(
+        _ name: ClusterName, at url: String, on loop: any EventLoop, _ settings: GatewaySettings, _ logger: Logger
+    ) throws {
+        var configuration = ClientConfiguration()
+        (configuration.timeout, configuration.eventLoopGroup) = (RequestLimits.time, loop)
+        (configuration.home, configuration.certsDirectory) = (settings.home, settings.certsDirectory)
+        configuration.logger = logger
+        configuration.logger[metadataKey: "cluster"] = "\(name)"
+        self.logger = configuration.logger
+        configuration.logger.logLevel = max(logger.logLevel, .notice)
+        client = try FlotillaClient(endpoints: settings.endpoints, configuration: configuration)
+        (self.name, self.url, self.settings) = (name, url, settings)
+        meter = StoreMeter(bufferLimit: settings.bufferBytes)
+    }
+
+    /// Serves until its task is cancelled.
+    func run() async {
+        async let supervision: Void = superviseStreams()
+        await stayLinked()
+        await supervision
+        await client.endSessions(timeout: .seconds(1))
+        await client.shutdown()
+    }
+
+    // MARK: The cluster
+
+    /// Calls wait here only until the cluster has answered for the first time.
+    func link(within time: Duration = RequestLimits.time) async throws -> StoreLink {
+        let pause = Duration.milliseconds(20)
+        var left = time
+        while left > .zero {
+            if let link = state.withLock({ $0.link }) { return link }
+            try await Task.sleep(for: pause)
+            left -= pause
+        }
+        throw state.withLock { $0.failure }
+    }
+
+    func hasLeader() async -> Bool {
+        (try? await link(within: .seconds(1)).ask(.revision, timeout: .seconds(1))) != nil
+    }
+
+    private func stayLinked() async {
+        var logged: EtcdError?
+        repeat {
+            do {
+                let link = try await findCluster()
+                let messages = try await link.tree.messages().messages
+                let announcement = Tree.Command.announce(try link.own.encoded())
+                _ = try await link.process(announcement)
+                logger.info("the store is served at \(url)")
+                logged = nil
+                for try await case .sessionChanged in messages { _ = try await link.process(announcement) }
+            } catch {
+                let failure = EtcdError(error)
+                state.withLock { $0.failure = failure }
+                if failure != logged, !Task.isCancelled {
+                    logger.warning("the cluster can't be used; retrying: \(error)")
+                }
+                logged = failure
+            }
+        } while (try? await Task.sleep(for: .milliseconds(500))) != nil
+    }
+
+    private func findCluster() async throws -> StoreLink {
+        let known = state.withLock { $0.link }
+        // A cluster that was deleted is not started again. It may be about to be restored, and an empty store would tell
+        // clients that all their keys are gone.
+        let named = known == nil ? try await client.create("\(name)", of: Tree.self) : try client.tree("\(name)")
+        _ = try await named.query(.revision)
+        let tree = try await named.pinned()
+        if let known, known.tree.identity == tree.identity { return known }
+        var own = GatewayAnnouncement()
+        (own.name, own.clientURL, own.home) = (settings.name ?? url, url, settings.home?.description ?? "")
+        let members = try await tree.location().configuration.members
+        own.peerUrls = members.filter { $0.id.node == settings.home }.map { "flotilla://\($0.address)" }
+        let link = StoreLink(to: tree, as: own)
+        // No read may be older than what this gateway has answered before a restart.
+        _ = try await link.ask(.revision)
+        state.withLock { $0.link = link }
+        return link
+    }
+
+    // MARK: Streams
+
+    func add(_ stream: RequestStream, of peer: Peer) throws {
+        try state.withLock { state in
+            if state.isStopping { throw EtcdError.stopped }
+            state.streams[ObjectIdentifier(stream)] = (stream, peer)
+        }
+    }
+
+    func remove(_ stream: RequestStream) { state.withLock { $0.streams[ObjectIdentifier(stream)] = nil } }
+
+    func endStreams() {
+        state.withLock { $0.isStopping = true }
+        for open in streams { open.stream.fail(with: .stopped) }
+    }
+
+    private var streams: [(stream: RequestStream, peer: Peer)] { state.withLock { Array($0.streams.values) } }
+
+    /// Ends streams whose clients have lost their rights, or need a leader that three queries have not found.
+    private func superviseStreams() async {
+        var (failures, next) = (0, ContinuousClock.now)
+        while (try? await Task.sleep(until: next)) != nil {
+            next = .now + .seconds(1)
+            if streams.contains(where: \.stream.needsLeader), await !hasLeader() { failures += 1 } else { failures = 0 }
+            for (stream, peer) in streams {
+                if failures >= 3, stream.needsLeader { stream.fail(with: .noLeader) }
+                do { try peer.require(.read) } catch { stream.fail(with: EtcdError(error)) }
+            }
+        }
+    }
+}

@@ -1,0 +1,55 @@
+import Flotilla
+import Logging
+import NIOCore
+import Synchronization
+
+/// The open stores. A store closes a while after its last user has left.
+final class Tenants: Sendable {
+    private struct Entry {
+        let tenant: Tenant
+        let task: Task<Void, Never>
+        var users = 0
+        var closing: Scheduled<Void>?
+    }
+
+    private let settings: GatewaySettings
+    private let logger: Logger
+    private let entries = Mutex<[ClusterName: Entry]>([:])
+
+    init(_ settings: GatewaySettings, logger: Logger) { (self.settings, self.logger) = (settings, logger) }
+
+    var all: [Tenant] { entries.withLock { $0.values.map(\.tenant) }.sorted { "\($0.name)" < "\($1.name)" } }
+
+    /// Opens a store if needed, and keeps it open as long as a connection or a listening socket is.
+    func open(_ name: ClusterName, at url: String, for user: any Channel) throws -> Tenant {
+        let loop = user.eventLoop
+        let tenant = try entries.withLock { entries in
+            var entry = try entries[name] ?? start(Tenant(name, at: url, on: loop, settings, logger))
+            entry.users += 1
+            entry.closing.take()?.cancel()
+            entries[name] = entry
+            return entry.tenant
+        }
+        user.closeFuture.whenComplete { _ in self.leave(name, on: loop) }
+        return tenant
+    }
+
+    private func start(_ tenant: Tenant) -> Entry { Entry(tenant: tenant, task: Task { await tenant.run() }) }
+
+    private func leave(_ name: ClusterName, on loop: any EventLoop) {
+        entries.withLock { entries in
+            entries[name]?.users -= 1
+            guard entries[name]?.users == 0 else { return }
+            entries[name]?.closing = loop.scheduleTask(in: .seconds(30)) {
+                let unused = self.entries.withLock { $0[name]?.users == 0 ? $0.removeValue(forKey: name) : nil }
+                unused?.task.cancel()
+            }
+        }
+    }
+
+    func closeAll() async {
+        let tasks = entries.withLock { $0.values.map(\.task) }
+        for task in tasks { task.cancel() }
+        for task in tasks { await task.value }
+    }
+}

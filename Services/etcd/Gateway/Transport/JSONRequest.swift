@@ -1,0 +1,77 @@
+import Foundation
+import SwiftProtobuf
+
+/// Converts requests from JSON to protobuf.
+enum JSONRequest {
+    /// The objects of a body, which may have several. An empty body is one empty object.
+    static func split(_ body: [UInt8]) throws -> [[UInt8]] {
+        var objects: [[UInt8]] = []
+        var (start, depth, isInString, isEscaped) = (0, 0, false, false)
+        for (position, byte) in body.enumerated() {
+            switch Unicode.Scalar(byte) {
+            case _ where isEscaped: isEscaped = false
+            case "\\": isEscaped = true
+            case "\"": isInString.toggle()
+            case _ where isInString: break
+            case "{", "[":
+                depth += 1
+                if depth > RequestLimits.depth { throw RequestLimits.tooDeep }
+            case "}", "]":
+                depth -= 1
+                guard depth >= 0 else { throw EtcdError(.invalidArgument, "the body is not JSON at byte \(position)") }
+                if depth == 0 { objects.append(Array(body[exchange(&start, with: position + 1)...position])) }
+            default: break
+            }
+        }
+        guard body[start...].allSatisfy(" \t\r\n".utf8.contains) else {
+            throw EtcdError(.invalidArgument, "the body has no whole JSON object from byte \(start) on")
+        }
+        return objects.isEmpty ? [Array("{}".utf8)] : objects
+    }
+
+    /// Unknown fields are ignored. The parser would then ignore unknown names of enums too, and compare for `EQUAL` where
+    /// a client has written `GRAETER`. So it runs strictly first.
+    static func encode(_ json: [UInt8], as type: any Message.Type) throws -> Encoded {
+        if let message = try? type.init(jsonUTF8Bytes: json) { return try message.encoded() }
+        do {
+            var search = FaultSearch(type: type)
+            try search.check(JSONSerialization.jsonObject(with: Data(json)), at: "") { $0 }
+            var options = JSONDecodingOptions()
+            options.ignoreUnknownFields = true
+            return try type.init(jsonUTF8Bytes: json, options: options).encoded()
+        } catch let error as JSONDecodingError {
+            throw EtcdError(.invalidArgument, "the body is not a valid \(type.protoMessageName): \(error)")
+        } catch {
+            throw error as? EtcdError ?? EtcdError(.invalidArgument, "the body is not JSON")
+        }
+    }
+}
+
+/// Finds the field that the parser refuses, since its errors name none. It parses each part of the request alone.
+private struct FaultSearch {
+    let type: any Message.Type
+    var triesLeft = 10_000
+
+    /// - Parameter enclose: makes a request that has nothing but a value at this path.
+    mutating func check(_ value: Any, at path: String, enclose: (Any) -> Any) throws {
+        triesLeft -= 1
+        guard triesLeft >= 0 else {
+            throw EtcdError(.invalidArgument, "the request has too many unknown or bad fields")
+        }
+        let (object, list) = (value as? [String: Any], value as? [Any])
+        let shell: Any = object != nil ? [String: Any]() : list != nil ? [Any]() : value
+        do {
+            _ = try type.init(jsonUTF8Data: JSONSerialization.data(withJSONObject: enclose(shell)))
+        } catch JSONDecodingError.unknownField {
+            return
+        } catch {
+            throw EtcdError(.invalidArgument, "\(path.isEmpty ? "the body" : path): the value is not valid (\(error))")
+        }
+        for (name, inner) in (object ?? [:]).sorted(by: { $0.key < $1.key }) {
+            try check(inner, at: path.isEmpty ? name : "\(path).\(name)") { enclose([name: $0]) }
+        }
+        for (position, inner) in (list ?? []).enumerated() {
+            try check(inner, at: "\(path)[\(position)]") { enclose([$0]) }
+        }
+    }
+}

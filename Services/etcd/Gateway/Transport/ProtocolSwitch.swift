@@ -1,0 +1,34 @@
+import NIOCore
+
+/// Tells HTTP/2 from HTTP/1.1 by the first bytes of a connection, and then leaves the pipeline.
+final class ProtocolSwitch: ChannelInboundHandler, RemovableChannelHandler {
+    typealias InboundIn = ByteBuffer
+    typealias InboundOut = ByteBuffer
+
+    private let addHandlers: (_ isHTTP2: Bool) throws -> Void
+    private var received = ByteBuffer()
+    private var timer: Scheduled<Void>?
+
+    /// - Parameter addHandlers: if it throws, the connection is closed.
+    init(addHandlers: @escaping (_ isHTTP2: Bool) throws -> Void) { self.addHandlers = addHandlers }
+
+    func handlerAdded(context: ChannelHandlerContext) {
+        timer = context.eventLoop.assumeIsolated().scheduleTask(in: .seconds(60)) { context.close(promise: nil) }
+    }
+
+    func handlerRemoved(context: ChannelHandlerContext) { timer?.cancel() }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) { context.close(promise: nil) }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if event is ChannelShouldQuiesceEvent { context.close(promise: nil) }
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        received.writeImmutableBuffer(unwrapInboundIn(data))
+        guard let start = received.peekString(length: 3) else { return }
+        do { try addHandlers(start == "PRI") } catch { return context.close(promise: nil) }
+        context.fireChannelRead(wrapInboundOut(received))
+        context.pipeline.syncOperations.removeHandler(context: context, promise: nil)
+    }
+}

@@ -1,0 +1,37 @@
+import EtcdMessages
+import Flotilla
+import Foundation
+import SwiftProtobuf
+import Synchronization
+
+/// The latest events of a store, so that each is encoded once for all its watches.
+final class EventCache: Sendable {
+    private struct Key: Hashable {
+        let revision: Int64
+        let place: UInt32
+        let hasPrevious: Bool
+    }
+
+    private static let byteLimit = 512 << 10
+    private let state = Mutex<(events: [Key: Encoded], bytes: Int)>(([:], 0))
+
+    /// A `WatchResponse` that has nothing but this event.
+    func encode(_ change: Tree.Change, withPrevious: Bool) throws -> Encoded {
+        let key = Key(
+            revision: change.revision, place: change.position.place, hasPrevious: withPrevious && change.old != nil)
+        if let known = state.withLock({ $0.events[key] }) { return known }
+        var event = WatchEvent()
+        event.type = change.new == nil ? .delete : .put
+        event.kv =
+            change.new.map { Pair($0) }
+            ?? .with { ($0.key, $0.modRevision) = (Data(change.key.bytes), change.revision) }
+        if withPrevious, let old = change.old { event.prevKv = Pair(old) }
+        let encoded = try WatchResponse.with { $0.events = [event] }.encoded()
+        state.withLock { state in
+            if state.bytes > Self.byteLimit { state = ([:], 0) }
+            state.events[key] = encoded
+            state.bytes += encoded.count + 80
+        }
+        return encoded
+    }
+}

@@ -1,0 +1,50 @@
+import EtcdMessages
+import Flotilla
+import SwiftProtobuf
+
+/// Turns the pages of one watch into messages with whole revisions.
+struct WatchEvents {
+    private let id: Int64
+    private let wantsPuts: Bool
+    private let wantsDeletes: Bool
+    private let wantsFragments: Bool
+    /// Only later events have `prev_kv`.
+    private let previousAfter: Int64
+    private var waiting: [(revision: Int64, event: Encoded)] = []
+    /// The size of the events that wait for the rest of their revision.
+    private(set) var waitingBytes = 0
+
+    init(id: Int64, _ request: WatchCreateRequest, compactedRevision: Int64) {
+        self.id = id
+        (wantsPuts, wantsDeletes) = (!request.filters.contains(.noput), !request.filters.contains(.nodelete))
+        wantsFragments = request.fragment
+        previousAfter = request.prevKv ? compactedRevision : .max
+    }
+
+    /// - Returns: the messages that are complete with this page.
+    mutating func add(_ page: Tree.ChangePage, cache: EventCache, header: (Int64) -> ResponseHeader) throws -> [Encoded]
+    {
+        for change in page.changes where change.cause == .put ? wantsPuts : wantsDeletes {
+            let event = try cache.encode(change, withPrevious: change.revision > previousAfter)
+            waiting.append((change.revision, event))
+            waitingBytes += event.count
+        }
+        let whole = waiting.prefix { $0.revision <= page.wholeRevision }
+        guard let last = whole.last else { return [] }
+        let head = try WatchResponse.with { ($0.header, $0.watchID) = (header(last.revision), id) }.encoded()
+        var (fragments, message) = ([Encoded](), head)
+        message.reserveCapacity(head.count + min(waitingBytes, RequestLimits.messageBytes))
+        for (_, event) in whole {
+            // The flag of a fragment takes two bytes.
+            if wantsFragments, message.count > head.count, message.count + event.count + 2 >= RequestLimits.messageBytes
+            {
+                fragments.append(message + (try WatchResponse.with { $0.fragment = true }.encoded()))
+                message = head
+            }
+            message += event
+            waitingBytes -= event.count
+        }
+        waiting = Array(waiting[whole.endIndex...])
+        return fragments + [message]
+    }
+}

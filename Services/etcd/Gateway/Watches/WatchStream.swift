@@ -1,0 +1,221 @@
+import EtcdMessages
+import Flotilla
+import Foundation
+import SwiftProtobuf
+import Synchronization
+
+/// The watches of one stream, served by one task. While the client does not read, the task waits in `send`, and its watches
+/// are only positions in the history.
+final class WatchStream {
+    private final class Watch {
+        let cursor: HubWatch
+        let byteCount: Int
+        let wantsNotices: Bool
+        var events: WatchEvents
+        var hadEvents = false
+
+        init(_ cursor: HubWatch, _ events: WatchEvents, _ request: WatchCreateRequest) {
+            (self.cursor, self.events, wantsNotices) = (cursor, events, request.progressNotify)
+            byteCount = 1_024 + 2 * (request.key.count + request.rangeEnd.count)
+        }
+    }
+
+    /// What other threads have for the task.
+    private final class News: Sendable {
+        /// The IDs of the watches that may have changes.
+        let ready = Mutex<Set<Int64>>([])
+        let areNoticesDue = Atomic(false)
+    }
+
+    /// The ID in answers that are about no single watch.
+    private static let noID: Int64 = -1
+    private static let batchBytes = 256 << 10
+
+    private let call: Call
+    private let requests: RequestStream
+    private let send: Method.Send
+    private let news = News()
+    private var watches: [Int64: Watch] = [:]
+    private var nextID: Int64 = 0
+    /// The lowest revision that answers the open request for progress.
+    private var wantedProgress: Int64?
+    /// The watch that wakes the task whenever the hub moves, while that request is open.
+    private weak var lookout: Watch?
+    private var unsent: [Encoded] = []
+    private var unsentBytes = 0
+
+    init(of call: Call, requests: RequestStream, send: @escaping Method.Send) {
+        (self.call, self.requests, self.send) = (call, requests, send)
+    }
+
+    private var meter: StoreMeter { call.peer.tenant.meter }
+
+    /// Serves until it is cancelled, also after the client's last request.
+    func run() async throws {
+        defer { meter.watches.subtract(watches.count, ordering: .relaxed) }
+        let (news, signal) = (news, requests.signal)
+        let interval = call.peer.tenant.settings.progressInterval * Double.random(in: 1...1.1)
+        async let _: Void = Self.ring(news, signal, every: interval)
+        while await signal.wait() {
+            try await handle(requests.take().requests.map { try WatchRequest(request: $0) })
+            for id in news.ready.withLock({ exchange(&$0, with: []) }) {
+                try await advance(id)
+                if unsentBytes >= Self.batchBytes { try await flush() }
+            }
+            try answerProgressRequest()
+            if news.areNoticesDue.exchange(false, ordering: .relaxed) { try sendNotices() }
+            try await flush()
+        }
+        throw CancellationError()
+    }
+
+    private static func ring(_ news: News, _ signal: Signal, every interval: Duration) async {
+        while (try? await Task.sleep(for: interval)) != nil {
+            news.areNoticesDue.store(true, ordering: .relaxed)
+            signal.raise()
+        }
+    }
+
+    // MARK: Requests
+
+    private func handle(_ batch: [WatchRequest]) async throws {
+        guard !batch.isEmpty else { return }
+        // Other gateways write too, so only the leader knows which revision is the present.
+        let link = call.link
+        let origin = WatchOrigin(of: link.tree, at: try await persistently { try await link.ask(.revision).answer })
+        for request in batch {
+            switch request.request {
+            case .createRequest(let create)?: try start(create, at: origin)
+            case .cancelRequest(let cancel)?:
+                if end(cancel.watchID) { try answer(cancel.watchID, at: origin.revision) { $0.canceled = true } }
+            case .progressRequest?: wantedProgress = wantedProgress ?? origin.revision
+            // A newer client may know more kinds of requests. It expects its watches to go on.
+            case nil: break
+            }
+        }
+    }
+
+    private func start(_ request: WatchCreateRequest, at origin: WatchOrigin) throws {
+        let range = try Tree.KeyRange(key: request.key.isEmpty ? Data([0]) : request.key, end: request.rangeEnd)
+        if let reason = refusal(of: request, in: range) {
+            return try answer(Self.noID, at: origin.revision) {
+                ($0.created, $0.canceled, $0.cancelReason) = (true, true, reason)
+            }
+        }
+        let id = request.watchID == 0 ? takeID() : request.watchID
+        try answer(id, at: origin.revision) { $0.created = true }
+        let first =
+            request.startRevision == 0 ? origin.revision + 1 : min(request.startRevision, 2 * Tree.Limits.revision)
+        guard first >= origin.compactedRevision else {
+            return try reportCompaction(to: id, at: origin.compactedRevision)
+        }
+        let wake = waker(of: id)
+        let watch = Watch(
+            HubWatch(origin, [range], from: Tree.Position(revision: first), wake: wake),
+            WatchEvents(id: id, request, compactedRevision: origin.compactedRevision), request)
+        try call.memory.add(watch.byteCount)
+        watches[id] = watch
+        meter.watches.add(1, ordering: .relaxed)
+        wake()
+    }
+
+    private func refusal(of request: WatchCreateRequest, in range: Tree.KeyRange) -> String? {
+        if !range.contains(range.start) { return "mvcc: watcher range is empty" }
+        if request.watchID != 0, watches[request.watchID] != nil {
+            return "mvcc: duplicate watch ID provided on the WatchStream"
+        }
+        if request.startRevision < 0 { return "start_revision: it must not be negative" }
+        for case .UNRECOGNIZED(let number) in request.filters {
+            return EtcdError.unknown(number, for: "filters").message
+        }
+        return nil
+    }
+
+    private func takeID() -> Int64 {
+        while watches[nextID] != nil { nextID += 1 }
+        defer { nextID += 1 }
+        return nextID
+    }
+
+    /// - Returns: whether there was such a watch.
+    private func end(_ id: Int64) -> Bool {
+        guard let watch = watches.removeValue(forKey: id) else { return false }
+        call.memory.remove(watch.byteCount + watch.events.waitingBytes)
+        meter.watches.subtract(1, ordering: .relaxed)
+        return true
+    }
+
+    // MARK: Events
+
+    private func waker(of id: Int64) -> @Sendable () -> Void {
+        { [news, signal = requests.signal] in
+            if news.ready.withLock({ $0.insert(id).inserted && $0.count == 1 }) { signal.raise() }
+        }
+    }
+
+    /// Takes one page, so that all watches get their turn.
+    private func advance(_ id: Int64) async throws {
+        guard let watch = watches[id] else { return }
+        let link = call.link
+        do {
+            guard let page = try await watch.cursor.poll() else { return }
+            let before = watch.events.waitingBytes
+            for message in try watch.events.add(page, cache: link.events, header: link.header) {
+                enqueue(message)
+                watch.hadEvents = true
+            }
+            try call.memory.add(watch.events.waitingBytes - before)
+            if try watch.cursor.progress() == nil { waker(of: id)() }
+        } catch let error as FlotillaError where error.code == .compacted {
+            let reply = try await persistently { try await link.ask(.revision).answer }
+            if end(id) { try reportCompaction(to: id, at: reply.compactedRevision) }
+        }
+    }
+
+    private func reportCompaction(to id: Int64, at revision: Int64) throws {
+        meter.compactedWatches.add(1, ordering: .relaxed)
+        try answer(id, at: 0) { ($0.canceled, $0.compactRevision) = (true, revision) }
+    }
+
+    // MARK: Progress
+
+    /// Clients resume all watches of the stream after this revision. So none may be behind it, and none ahead.
+    private func answerProgressRequest() throws {
+        guard let wanted = wantedProgress else { return }
+        lookout = lookout ?? watches.values.first
+        try lookout?.cursor.setWantsProgress(true)
+        guard let revision = watches.isEmpty ? wanted : try lookout?.cursor.progress(), revision >= wanted,
+            try watches.values.allSatisfy({ try $0.cursor.progress() == revision })
+        else { return }
+        try lookout?.cursor.setWantsProgress(false)
+        wantedProgress = nil
+        try answer(Self.noID, at: revision)
+    }
+
+    private func sendNotices() throws {
+        for (id, watch) in watches where watch.wantsNotices {
+            if !watch.hadEvents, let revision = try watch.cursor.progress() { try answer(id, at: revision) }
+            watch.hadEvents = false
+        }
+    }
+
+    // MARK: Sending
+
+    private func answer(_ id: Int64, at revision: Int64, _ fill: (inout WatchResponse) -> Void = { _ in }) throws {
+        var response = WatchResponse()
+        (response.header, response.watchID) = (call.link.header(at: revision), id)
+        fill(&response)
+        enqueue(try response.encoded())
+    }
+
+    private func enqueue(_ message: Encoded) {
+        unsent.append(message)
+        unsentBytes += message.count
+    }
+
+    private func flush() async throws {
+        guard !unsent.isEmpty else { return }
+        unsentBytes = 0
+        try await send(exchange(&unsent, with: []))
+    }
+}

@@ -1,0 +1,7 @@
+import FlotillaEtcd
+import FlotillaServing
+
+@main
+struct EtcdMain {
+    static func main() async { await ServiceProgram.main(EtcdCommand.self) }
+}

@@ -1,0 +1,60 @@
+import EtcdMessages
+import Flotilla
+import Foundation
+import NIOCore
+import SwiftProtobuf
+import Testing
+
+@testable import FlotillaEtcd
+@testable import FlotillaMachines
+
+struct AnswerTests {
+    private let cache = EventCache()
+
+    private func item(_ key: String, revision: Int64, bytes: Int = 1) -> Tree.Item {
+        Tree.Item(
+            key: Tree.Key(key), value: ByteBuffer(repeating: 1, count: bytes), version: 1, createRevision: revision,
+            revision: revision, lifetime: .forever)
+    }
+
+    private func add(
+        _ puts: [(Int64, UInt32)], next: (Int64, UInt32), bytes: Int = 1, to events: inout WatchEvents
+    ) throws -> [WatchResponse] {
+        let changes = puts.map {
+            Tree.Change(
+                key: Tree.Key("k"), position: Tree.Position(revision: $0, place: $1), cause: .put,
+                new: item("k", revision: $0, bytes: bytes))
+        }
+        let page = Tree.ChangePage(changes: changes, next: Tree.Position(revision: next.0, place: next.1))
+        return try events.add(page, cache: cache) { revision in .with { $0.revision = revision } }
+            .map { try WatchResponse(serializedBytes: $0) }
+    }
+
+    @Test func `half a revision waits for its rest`() throws {
+        var events = WatchEvents(id: 7, WatchCreateRequest(), compactedRevision: 0)
+        #expect(try add([(2, 0), (3, 0)], next: (3, 1), to: &events).map { $0.events.map(\.kv.modRevision) } == [[2]])
+        #expect(try add([(3, 1)], next: (3, 2), to: &events).isEmpty)
+        #expect(try add([], next: (4, 0), to: &events).map { $0.events.map(\.kv.modRevision) } == [[3, 3]])
+        #expect(events.waitingBytes == 0)
+    }
+
+    @Test(arguments: [true, false]) func `a long revision is cut only on request`(isCut: Bool) throws {
+        var events = WatchEvents(id: 7, .with { $0.fragment = isCut }, compactedRevision: 0)
+        let messages = try add((0..<5).map { (2, $0) }, next: (3, 0), bytes: 900_000, to: &events)
+        #expect(messages.map(\.events.count) == (isCut ? [2, 2, 1] : [5]))
+        #expect(messages.map(\.fragment) == (isCut ? [true, true, false] : [false]))
+        #expect(messages.allSatisfy { $0.watchID == 7 && $0.header.revision == 2 })
+    }
+
+    @Test func `a sorted range with a limit keeps only the best of its pages`() throws {
+        var read = Tree.Read(Tree.KeyRange(prefix: []), limit: 3)
+        read.order = Tree.Order(by: .revision, isDescending: true)
+        var pairs = RangePairs(for: read)
+        for number in 100..<200 {
+            try pairs.add(Tree.Page(items: [item("\(number)", revision: Int64(number % 50))]))
+            #expect(pairs.byteCount < 1_000)
+        }
+        let response = try RangeResponse(serializedBytes: pairs.finish(with: RangeResponse()))
+        #expect(response.kvs.map { String(decoding: $0.key, as: UTF8.self) } == ["149", "199", "148"] && pairs.isCut)
+    }
+}

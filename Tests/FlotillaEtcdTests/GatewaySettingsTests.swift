@@ -1,0 +1,35 @@
+import ArgumentParser
+import Flotilla
+import FlotillaServing
+import Testing
+
+@testable import FlotillaEtcd
+
+struct GatewaySettingsTests {
+    private func ports(_ line: String, _ environment: [String: String] = [:]) throws -> [String] {
+        let flags = try EtcdCommand.parse(line.split(separator: " ").map(String.init))
+        return try GatewaySettings(flags, ServiceSettings(environment: environment)).ports.map {
+            "\($0.cluster?.description ?? "*") \($0.url(boundTo: nil))"
+        }
+    }
+
+    @Test func `each store has its port and its URL`() throws {
+        #expect(try ports("") == ["etcd http://127.0.0.1:2379"])
+        #expect(try ports("", ["FLOTILLA_STORE": "a=[::1]:1, b=h:2"]) == ["a http://[::1]:1", "b http://h:2"])
+        #expect(
+            try ports("--listen 0.0.0.0:1 --store a=0.0.0.0:2 --advertise-client-url http://h:9/")
+                == ["etcd http://h:9", "a http://h:2"])
+        #expect(try ports("--store-by-certificate --certs-dir d") == ["* https://127.0.0.1:2379"])
+    }
+
+    @Test(arguments: [
+        ("--listen 0.0.0.0:1", "advertise-client-url"), ("--advertise-client-url https://h:1", "advertise-client-url"),
+        ("--store a", "store"), ("--store a=h:1 --store a=h:2", "store"), ("--access-file f", "access-file"),
+        ("--store-by-certificate", "store-by-certificate"), ("--buffer-max-bytes 1", "buffer-max-bytes"),
+        ("--store-by-certificate --certs-dir d --store a=h:1", "store-by-certificate"),
+    ])
+    func `a bad setting is refused by its name`(line: String, name: String) {
+        let error = #expect(throws: ServiceSettingError.self) { try ports(line) }
+        #expect(error?.description.hasPrefix("\(name): ") == true)
+    }
+}

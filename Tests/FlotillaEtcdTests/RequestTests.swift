@@ -1,0 +1,76 @@
+import EtcdMessages
+import Flotilla
+import Foundation
+import NIOCore
+import NIOHPACK
+import SwiftProtobuf
+import Testing
+
+@testable import FlotillaEtcd
+
+struct RequestTests {
+    private func transaction(_ json: String) throws -> TxnRequest {
+        try TxnRequest(request: JSONRequest.encode(JSONRequest.split(Array(json.utf8))[0], as: TxnRequest.self))
+    }
+
+    @Test(arguments: [
+        (#"{"extra":1,"compare":[{},{"result":"GRAETER"}]}"#, "compare[1].result: "),
+        (#"{"success":[{"request_put":{"key":"*"}}]}"#, "success[0].request_put.key: "),
+        (#"{"failure":[{"requestRange":{"limit":1.5}}]}"#, "failure[0].requestRange.limit: "),
+        (#"{"compare":[{"key":"YQ==","target":9}]}"#, "compare.target: 9 "),
+        (#"{"compare":{}}"#, "compare: "), ("[]", "the body: "), ("{", "the body has no whole"),
+        ("{]", "the body is not JSON"),
+        (String(repeating: "[", count: 33), "the request has more than 32 levels"),
+    ])
+    func `an error in JSON names its field`(json: String, start: String) {
+        let error = #expect(throws: EtcdError.self) { try Tree.Transaction(transaction(json)) }
+        #expect(error?.code == .invalidArgument && error?.message.hasPrefix(start) == true, "\(error?.message ?? "")")
+    }
+
+    @Test func `unknown fields and nulls are ignored, and the last of two wins`() throws {
+        let request = try transaction(
+            #"{"x":{"y":[1]},"success":null,"compare":[{"key":"YQ==","key":"Yg==","z":true}]}"#)
+        #expect(request == .with { $0.compare = [.with { $0.key = Data("b".utf8) }] })
+    }
+
+    @Test func `a body is split between its objects, and not in a string`() throws {
+        let objects = [#"{"a":"}\"{\\"}"#, #" {"b":[{}]}"#].map { Array($0.utf8) }
+        #expect(try JSONRequest.split(objects[0] + objects[1] + [10]) == objects)
+        #expect(try JSONRequest.split([]) == [Array("{}".utf8)])
+    }
+
+    @Test func `protobuf that is too deep or too long is refused`() throws {
+        let deep = (0..<20).reduce(TxnRequest()) { inner, _ in .with { $0.success = [.with { $0.requestTxn = inner }] }
+        }
+        #expect(throws: RequestLimits.tooDeep) { try TxnRequest(request: deep.encoded()) }
+        let long = PutRequest.with { $0.value = Data(count: RequestLimits.bytes) }
+        #expect(throws: EtcdError.requestTooLarge) { try PutRequest(request: long.encoded()) }
+    }
+
+    @Test func `gRPC messages may come byte by byte, and a long one is refused by its prefix`() throws {
+        var (partial, messages) = (ByteBuffer(), [Encoded]())
+        for byte in ByteBuffer(grpcMessages: [[1, 2], [], [3]]).readableBytesView {
+            partial.writeInteger(byte)
+            if let message = try partial.readGRPCMessage() { messages.append(message) }
+        }
+        #expect(messages == [[1, 2], [], [3]])
+        partial.writeBytes([0, 0, 0x20, 0, 1])
+        #expect(throws: EtcdError(.resourceExhausted, "grpc: received message larger than max (2097153 vs. 2097152)")) {
+            try partial.readGRPCMessage()
+        }
+    }
+
+    @Test func `the text of an error stays text in a trailer`() {
+        #expect(HPACKHeaders.grpcTrailers(for: EtcdError(.notFound, "a\r\n%ü"))["grpc-message"] == ["a%0D%0A%25%C3%BC"])
+    }
+
+    @Test func `the calls of a store share a limit, and return their part`() throws {
+        let meter = StoreMeter(bufferLimit: 10_000)
+        let first = try Reservation(of: meter)
+        try withExtendedLifetime(Reservation(of: meter)) {
+            #expect(throws: EtcdError.tooManyRequests) { try Reservation(of: meter) }
+            #expect(throws: EtcdError.tooManyRequests) { try first.add(5_000) }
+        }
+        try first.add(5_000)
+    }
+}
