@@ -2,6 +2,7 @@
 #
 #   docker compose up -d --build
 #   docker compose exec n1 flotilla cluster start kv --machine kv --members n1,n2,n3
+#   docker compose --profile etcd up -d    # also the gateway for etcd's clients (docs/etcd.md)
 #
 # Nodes encrypt what they say to each other. They still take connections without certificates, which may do everything, and
 # pages are plain HTTP: every port is published on 127.0.0.1 only, unless FLOTILLA_BIND names another address. To have
@@ -16,6 +17,7 @@
 #                           (names of the containers, which only containers know)
 # FLOTILLA_N1_PORT, FLOTILLA_N2_PORT, FLOTILLA_N3_PORT  ports of the nodes, the same inside and outside (7401 to 7403)
 # FLOTILLA_EXPORTER_PORT, FLOTILLA_ARCHIVER_PORT, PROMETHEUS_PORT, GRAFANA_PORT   (9464, 9465, 9090, 3000)
+# FLOTILLA_ETCD_PORT        port of the gateway, the same inside and outside                            (2379)
 # FLOTILLA_TLS              accept, or off for nodes that encrypt nothing                               (accept)
 # FLOTILLA_INTERVAL, FLOTILLA_KEEP                      seconds between two snapshots, snapshots kept (300, 10)
 # FLOTILLA_LOG_LEVEL, FLOTILLA_LOG_FORMAT               (info, text)
@@ -83,11 +85,11 @@ services:
       - -ec
       - |
         cd /var/lib/flotilla
-        flotilla certs create . --node n1,n2,n3 --client archiver,exporter,ops \
+        flotilla certs create . --node n1,n2,n3 --client archiver,exporter,etcd,ops \
           --host "$$(echo '${FLOTILLA_BIND:-127.0.0.1}' | tr -d '[]')" --days 3650 ||
           echo "there are no new certificates" >&2
         [ -d client/exporter ] || exit 0
-        for each in node/n1 node/n2 node/n3 client/archiver client/exporter client/ops; do
+        for each in node/n1 node/n2 node/n3 client/archiver client/exporter client/etcd client/ops; do
           cp -pu "$$each"/* "/srv/certs/$${each#*/}/"
         done
         cp -pu client/exporter/ca.crt /srv/certs/ca/
@@ -98,6 +100,7 @@ services:
       - certs-n3:/srv/certs/n3
       - certs-archiver:/srv/certs/archiver
       - certs-exporter:/srv/certs/exporter
+      - certs-etcd:/srv/certs/etcd
       - certs-ops:/srv/certs/ops
       - certs-ca:/srv/certs/ca
 
@@ -183,6 +186,24 @@ services:
       <<: *health
       test: [CMD, http-ok, 127.0.0.1, "9464"]
 
+  etcd:
+    <<: *flotilla
+    profiles: [etcd]
+    command: [flotilla-etcd]
+    environment:
+      FLOTILLA_ENDPOINTS: *endpoints
+      FLOTILLA_LISTEN: 0.0.0.0:${FLOTILLA_ETCD_PORT:-2379}
+      FLOTILLA_ADVERTISE_CLIENT_URL: http://${FLOTILLA_ADVERTISE_HOST:-etcd}:${FLOTILLA_ETCD_PORT:-2379}
+      FLOTILLA_METRICS_LISTEN: 0.0.0.0:9466
+      FLOTILLA_LOG_LEVEL: ${FLOTILLA_LOG_LEVEL:-info}
+      FLOTILLA_LOG_FORMAT: ${FLOTILLA_LOG_FORMAT:-text}
+    ports: ["${FLOTILLA_BIND:-127.0.0.1}:${FLOTILLA_ETCD_PORT:-2379}:${FLOTILLA_ETCD_PORT:-2379}"]
+    tmpfs: ["/tmp", "/var/lib/flotilla"]
+    depends_on: *nodes
+    healthcheck:
+      <<: *health
+      test: [CMD, http-ok, 127.0.0.1, "9466"]
+
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
     restart: unless-stopped
@@ -241,6 +262,7 @@ volumes:
   certs-n3: {}
   certs-archiver: {}
   certs-exporter: {}
+  certs-etcd: {}
   certs-ops: {}
   # The authority's certificate without a key, for Prometheus.
   certs-ca: {}

@@ -1,4 +1,4 @@
-# The image of Flotilla: the node, the command line, the archiver and the exporter.
+# The image of Flotilla: the node, the command line, the archiver, the exporter, and the gateway for etcd's clients.
 #
 #   docker build -f ops/docker/Dockerfile -t flotilla .
 #
@@ -18,13 +18,13 @@ RUN groupadd --gid 7400 flotilla \
        --shell /usr/sbin/nologin flotilla \
     && install -d -o 7400 -g 7400 -m 0750 /var/lib/flotilla \
     && install -d -o 7400 -g 7400 -m 0755 /etc/flotilla/certs \
-    && for name in n1 n2 n3 archiver exporter ops ca; do install -d -o 7400 -g 7400 -m 0755 "/srv/certs/$name"; done
+    && for name in n1 n2 n3 archiver exporter etcd ops ca; do install -d -o 7400 -g 7400 -m 0755 "/srv/certs/$name"; done
 COPY ops/docker/http-ok /usr/local/bin/
 WORKDIR /var/lib/flotilla
 VOLUME /var/lib/flotilla
 USER 7400:7400
-# 7401 nodes, 9464 the exporter, 9465 the archiver
-EXPOSE 7401 9464 9465
+# 7401 nodes, 9464 the exporter, 9465 the archiver, 2379 and 9466 the gateway
+EXPOSE 7401 9464 9465 2379 9466
 CMD ["flotilla-node"]
 
 FROM ${BUILD_IMAGE} AS build
@@ -33,8 +33,8 @@ RUN apt-get update && apt-get install -y --no-install-recommends binutils libsql
 WORKDIR /src
 COPY . .
 RUN set -e; mkdir /out; \
-    for product in flotilla flotilla-node flotilla-archiver flotilla-exporter; do \
-        swift build -c release --static-swift-stdlib --product "$product"; \
+    for product in flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd; do \
+        FLOTILLA_WITH_ETCD=1 swift build -c release --static-swift-stdlib --product "$product"; \
         install -s -m 0755 ".build/release/$product" /out/; \
     done
 

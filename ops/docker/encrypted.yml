@@ -34,6 +34,13 @@ services:
       FLOTILLA_CERTS_DIR: /etc/flotilla/certs
     volumes: ["certs-exporter:/etc/flotilla/certs:ro"]
 
+  etcd:
+    environment:
+      FLOTILLA_CERTS_DIR: /etc/flotilla/certs
+      FLOTILLA_ACCESS_FILE: /etc/flotilla/rights/access
+      FLOTILLA_ADVERTISE_CLIENT_URL: https://${FLOTILLA_ADVERTISE_HOST:-etcd}:${FLOTILLA_ETCD_PORT:-2379}
+    volumes: ["certs-etcd:/etc/flotilla/certs:ro", "./ops/rights:/etc/flotilla/rights:ro"]
+
   # The archive with the operator's certificate, since the archiver's may not restore. `up` does not start it:
   #
   #   docker compose run --rm ops flotilla-archiver restore --from kv --cluster kv2 --members n1,n2,n3 --to-index latest

@@ -4,4 +4,4 @@
 #   docker build -f ops/docker/prebuilt.Dockerfile -t flotilla DIR
 ARG BASE_IMAGE=flotilla-runtime
 FROM ${BASE_IMAGE}
-COPY bin/flotilla bin/flotilla-node bin/flotilla-archiver bin/flotilla-exporter /usr/local/bin/
+COPY bin/flotilla bin/flotilla-node bin/flotilla-archiver bin/flotilla-exporter bin/flotilla-etcd /usr/local/bin/

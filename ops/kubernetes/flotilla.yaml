@@ -66,6 +66,7 @@ data:
     # What each client with a certificate may do; security.md has the rights. A client without a line may do nothing.
     client/exporter  observe  *
     client/archiver  archive  *
+    client/etcd      admin    etcd*
     client/ops       admin    *
     # Each application needs a line like this one:
     #client/app      write    orders*

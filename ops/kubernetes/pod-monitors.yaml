@@ -1,4 +1,4 @@
-# Has a Prometheus of the Prometheus Operator scrape the exporter and the archiver of flotilla.yaml.
+# Has a Prometheus of the Prometheus Operator scrape the exporter and the archiver of flotilla.yaml, and the gateways of etcd.yaml.
 #
 #   kubectl -n flotilla apply -f ops/kubernetes/pod-monitors.yaml
 #
@@ -39,3 +39,21 @@ spec:
         serverName: archiver
       relabelings:
         - {action: replace, targetLabel: job, replacement: flotilla-archiver}
+---
+apiVersion: monitoring.coreos.com/v1
+kind: PodMonitor
+metadata:
+  name: flotilla-etcd
+  labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
+spec:
+  selector:
+    matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
+  podMetricsEndpoints:
+    - port: metrics
+      interval: 10s
+      scheme: https
+      tlsConfig:
+        ca: {secret: {name: flotilla-certs-exporter, key: ca.crt}}
+        serverName: etcd
+      relabelings:
+        - {action: replace, targetLabel: job, replacement: flotilla-etcd}

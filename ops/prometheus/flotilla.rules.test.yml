@@ -422,6 +422,21 @@ tests:
           - {labels: '{alertname="FlotillaCertificateExpires", node="n1"}', value: 1}
           - {labels: '{alertname="FlotillaUnprotected", node="n2"}', value: 1}
 
+  - name: the failures of a gateway, and not the mistakes of its clients
+    interval: 1m
+    input_series:
+      - {series: 'flotilla_etcd_calls_total{cluster="a", code="0"}', values: '0+90x10'}
+      - {series: 'flotilla_etcd_calls_total{cluster="a", code="14"}', values: '0+10x10'}
+      - {series: 'flotilla_etcd_calls_total{cluster="b", code="11"}', values: '0+99x10'}
+      - {series: 'flotilla_etcd_calls_total{cluster="b", code="14"}', values: '0+1x10'}
+      - {series: 'up{job="flotilla-etcd"}', values: '0x10'}
+    promql_expr_test:
+      - expr: 'count by (alertname, cluster) (ALERTS{alertstate="firing", alertname=~"FlotillaEtcd.*"})'
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="FlotillaEtcdCallsFail", cluster="a"}', value: 1}
+          - {labels: '{alertname="FlotillaEtcdDown"}', value: 1}
+
   - name: a text with its values
     interval: 10s
     input_series:

@@ -403,6 +403,29 @@ groups:
             {{ $value | humanize }} failures in the last fifteen minutes; its log names the cluster and the cause.
             Snapshots that are archived stay as they are.
 
+  - name: flotilla-etcd
+    rules:
+      - alert: FlotillaEtcdCallsFail
+        expr: >-
+          sum without (code) (rate(flotilla_etcd_calls_total{code=~"8|13|14"}[2m]))
+          / sum without (code) (rate(flotilla_etcd_calls_total[2m])) > 0.05
+        for: 3m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/runbook.md#flotillaetcdcallsfail
+          summary: "Calls to the store {{ $labels.cluster }} fail at {{ $labels.instance }}"
+          description: >-
+            {{ $value | humanizePercentage }} of them fail for lack of a leader or of room.
+      - alert: FlotillaEtcdDown
+        expr: up{job="flotilla-etcd"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillaetcddown
+          summary: "The gateway {{ $labels.instance }} does not answer"
+          description: >-
+            Its clients use the other gateways, if they know any. Start it again; see its log.
+
   - name: flotilla-watchers
     rules:
       - alert: FlotillaExporterDown

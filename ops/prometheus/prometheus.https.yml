@@ -16,3 +16,8 @@ scrape_configs:
     tls_config: {ca_file: /etc/flotilla/ca/ca.crt, server_name: archiver}
     static_configs:
       - targets: [archiver:9465]
+  - job_name: flotilla-etcd
+    scheme: https
+    tls_config: {ca_file: /etc/flotilla/ca/ca.crt, server_name: etcd}
+    # By DNS, so that there is no target without the profile `etcd`.
+    dns_sd_configs: [{names: [etcd.], type: A, port: 9466}]

@@ -35,3 +35,16 @@ scrape_configs:
           - __meta_kubernetes_pod_container_port_name
           - __meta_kubernetes_pod_phase
         regex: flotilla;archiver;metrics;Running
+  - job_name: flotilla-etcd
+    scrape_interval: 10s
+    scheme: https
+    tls_config: {ca_file: /etc/flotilla/ca/ca.crt, server_name: etcd}
+    kubernetes_sd_configs: [{role: pod, namespaces: {names: [flotilla]}}]
+    relabel_configs:
+      - action: keep
+        source_labels:
+          - __meta_kubernetes_pod_label_app_kubernetes_io_name
+          - __meta_kubernetes_pod_label_app_kubernetes_io_component
+          - __meta_kubernetes_pod_container_port_name
+          - __meta_kubernetes_pod_phase
+        regex: flotilla;etcd;metrics;Running

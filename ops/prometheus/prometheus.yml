@@ -12,3 +12,6 @@ scrape_configs:
   - job_name: flotilla-archiver
     static_configs:
       - targets: [archiver:9465]
+  - job_name: flotilla-etcd
+    # By DNS, so that there is no target without the profile `etcd`.
+    dns_sd_configs: [{names: [etcd.], type: A, port: 9466}]

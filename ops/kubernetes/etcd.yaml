@@ -1,0 +1,86 @@
+# Gateways for etcd's clients, in front of the fleet of flotilla.yaml. See docs/etcd.md.
+#
+#   flotilla certs create certs --client etcd --host flotilla-etcd.flotilla.svc
+#   kubectl -n flotilla create secret generic flotilla-certs-etcd --from-file certs/client/etcd
+#   kubectl -n flotilla apply -f ops/kubernetes/etcd.yaml
+#
+# Each client needs a certificate, and a line in the ConfigMap flotilla-access, such as: client/patroni write etcd
+apiVersion: apps/v1
+kind: Deployment
+metadata:
+  name: flotilla-etcd
+  labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
+spec:
+  replicas: 3
+  selector:
+    matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
+  template:
+    metadata:
+      labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
+    spec:
+      enableServiceLinks: false
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 7400
+        runAsGroup: 7400
+        fsGroup: 7400
+        fsGroupChangePolicy: OnRootMismatch
+        seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: kubernetes.io/hostname
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
+      containers:
+        - name: etcd
+          image: flotilla:latest
+          imagePullPolicy: IfNotPresent
+          command: [flotilla-etcd]
+          env:
+            - {name: FLOTILLA_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
+            - {name: FLOTILLA_LISTEN, value: "0.0.0.0:2379"}
+            - {name: FLOTILLA_ADVERTISE_CLIENT_URL, value: "https://flotilla-etcd.$(NAMESPACE).svc:2379"}
+            - {name: FLOTILLA_METRICS_LISTEN, value: "0.0.0.0:9466"}
+            - {name: FLOTILLA_ACCESS_FILE, value: /etc/flotilla/rights/access}
+            - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}
+          envFrom: [configMapRef: {name: flotilla}]
+          ports:
+            - {name: metrics, containerPort: 9466}
+            - {name: client, containerPort: 2379}
+          readinessProbe:
+            httpGet: {path: /healthz, port: metrics, scheme: HTTPS}
+            periodSeconds: 10
+            timeoutSeconds: 5
+          livenessProbe:
+            httpGet: {path: /healthz, port: metrics, scheme: HTTPS}
+            periodSeconds: 10
+            timeoutSeconds: 5
+            failureThreshold: 6
+          resources:
+            requests: {cpu: 250m, memory: 256Mi}
+            limits: {memory: 4Gi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          volumeMounts:
+            - {name: certs, mountPath: /etc/flotilla/certs, readOnly: true}
+            - {name: rights, mountPath: /etc/flotilla/rights, readOnly: true}
+            - {name: tmp, mountPath: /tmp}
+      volumes:
+        - {name: certs, secret: {secretName: flotilla-certs-etcd, defaultMode: 0440}}
+        - {name: rights, configMap: {name: flotilla-access}}
+        - {name: tmp, emptyDir: {}}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: flotilla-etcd
+  labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
+spec:
+  selector: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
+  ports:
+    - {name: client, port: 2379, targetPort: client}
