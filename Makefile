@@ -4,7 +4,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-trees \
 	benchmarks simulate simulate-coverage mutants chaos soak compose-test programs package install clean \
-	test-sources test-build test-suites test-worlds test-pieces test-outside
+	test-sources test-build test-suites test-worlds test-pieces test-outside test-etcd etcd-clients etcd-messages
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
 	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/ThreeNodes
@@ -14,7 +14,7 @@ PREFIX ?= /usr/local
 export PREFIX DESTDIR
 # Debian's names of what the archiver is linked to, and of what the tests run beside that.
 LIBRARIES := libsqlite3-dev zlib1g-dev
-TOOLS := curl docker-compose openssl prometheus python3 python3-yaml xz-utils
+TOOLS := curl docker-compose etcd-client etcd-server openssl prometheus python3 python3-yaml xz-utils
 LINTERS := python3 python3-venv shellcheck
 # What benchmarks compare with, and what drives it.
 PEERS := etcd-server nghttp2-client
@@ -28,6 +28,10 @@ FLEET := FLOTILLA_TARGETS=FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCo
 	ops/compilers/swift-build
 # Makes two targets at a time.
 BESIDE = $(MAKE) --no-print-directory --jobs=2
+# These builds include flotilla-etcd, as those of the tests do.
+build programs bench-peers benchmarks test-debug etcd-clients: export FLOTILLA_WITH_ETCD := 1
+# Runs modules of Tests/Etcd.
+ETCD_TESTS := PYTHONPATH=Tests/Etcd python3 -B -m unittest --verbose
 
 help: ## lists the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
@@ -75,6 +79,10 @@ test-suites:
 	# Each of these starts a dozen processes, which compete for the processors with tests that wait for clocks.
 	Tests/scripts/run-tests --filter DeploymentTests
 	Tests/scripts/run-tests --filter SoakTests
+	$(MAKE) --no-print-directory test-etcd
+
+test-etcd:
+	FLOTILLA_BIN=.build/tested/release $(ETCD_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults
 
 test-worlds:
 	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..300
@@ -179,12 +187,27 @@ soak: ## operators, lock holders and queue workers under faults for half an hour
 	Tests/scripts/build-tests
 	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SoakTests
 
+etcd-clients: ## Kubernetes, Patroni and other clients of etcd under faults, for 45 minutes (FLOTILLA_SOAK_SECONDS=1800)
+	ops/need-packages $(LIBRARIES) $(TOOLS) patroni postgresql python3-etcd python3-venv
+	[ -x "$${KUBERNETES_BIN:-.build/kubernetes/bin}/kube-apiserver" ] || \
+		micromamba create -y -p $(CURDIR)/.build/kubernetes -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 || \
+		{ echo "install micromamba, or set KUBERNETES_BIN to a folder with kube-apiserver and kubectl 1.34" >&2; exit 1; }
+	[ -n "$${FLOTILLA_BIN:-}" ] || swift build -c release
+	FLOTILLA_TEST_REQUESTS=100000 FLOTILLA_TEST_FAULTS=60 \
+		$(ETCD_TESTS) test_comparison test_faults test_etcdctl_load test_kubernetes test_python_clients test_patroni
+
+etcd-messages: ## generates Services/etcd/Messages from Services/etcd/Protos
+	ops/need-packages protobuf-compiler
+	FLOTILLA_WITH_ETCD=1 swift build --scratch-path .build/generator --product protoc-gen-swift
+	protoc --plugin=.build/generator/debug/protoc-gen-swift --swift_opt=Visibility=Package \
+		--swift_out=Services/etcd/Messages --proto_path=Services/etcd/Protos Services/etcd/Protos/*.proto
+
 compose-test: ## brings up docker-compose.yml for real, kills the leader's container, and looks at what is left
 	Tests/scripts/compose-test
 
 programs: # for machines without Swift
 	ops/need-packages $(LIBRARIES)
-	for program in flotilla flotilla-node flotilla-archiver flotilla-exporter; do \
+	for program in flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd; do \
 		swift build -c release --static-swift-stdlib --product "$$program"; \
 	done
 

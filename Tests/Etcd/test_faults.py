@@ -1,0 +1,117 @@
+"""Clients at three gateways, while hosts fail. FLOTILLA_TEST_FAULTS (3) is the number of faults."""
+
+import contextlib
+import itertools
+import os
+import random
+import signal
+import threading
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from http.client import HTTPException
+
+from hosts import FlotillaHosts, until
+from json_client import Client, Refused, b64, plain, prefix, revision
+
+
+def counters(value):
+    return [{"request_put": {"key": b64(key), "value": b64(str(value))}} for key in ("n/a", "n/b")]
+
+
+class Counting:
+    """Two keys count together by compare-and-set. Each value is its own revision, so each read can be checked."""
+
+    def __init__(self, hosts):
+        self.hosts, self.is_over, self.acknowledged, self.known = hosts, threading.Event(), [], [2]
+        self.watched = [1, 1]
+        hosts.client().call("kv/txn", success=counters(2))
+
+    def roam(self, work, *arguments):
+        while not self.is_over.is_set():
+            with contextlib.suppress(OSError, HTTPException, Refused):
+                work(Client(random.choice(self.hosts.urls), timeout=2), *arguments)
+
+    def count(self, client):
+        floor = max(self.known[-8:])
+        answer = client.call("kv/range", **prefix("n/"))
+        now = revision(answer)
+        assert now >= floor and [plain(pair["value"]) for pair in answer["kvs"]] == [str(now)] * 2, (floor, answer)
+        self.known.append(now)
+        answer = client.call(
+            "kv/txn", compare=[{"key": b64("n/a"), "target": "MOD", "mod_revision": now}], success=counters(now + 1))
+        if answer.get("succeeded"):
+            self.acknowledged.append(now + 1)
+            self.known.append(now + 1)
+        assert revision(client.get("n/a", serializable=True)) >= revision(answer) > now
+
+    def watch(self, client, number):
+        request = prefix("n/") | {"start_revision": self.watched[number] + 1, "prev_kv": True, "progress_notify": True}
+        for message in itertools.islice(client.stream({"create_request": request}, {"progress_request": {}}), 1, 30):
+            seen = [int(plain(event["kv"]["value"])) for event in message.get("events", [])]
+            assert seen == sorted([*range(self.watched[number] + 1, revision(message) + 1)] * 2), message
+            assert revision(message) >= self.watched[number], message
+            self.watched[number] = revision(message)
+
+
+class FaultTests(unittest.TestCase):
+    def test_reads_are_never_stale_and_watches_miss_nothing(self):
+        """Also etcd-io/etcd 15271 and 20418: a watch that goes back in time, and a stale read after a pause."""
+        with FlotillaHosts(flags=["--progress-interval-seconds", "0.1"]) as hosts, ThreadPoolExecutor(5) as pool:
+            load = Counting(hosts)
+            work = [pool.submit(load.roam, load.count) for _ in range(3)]
+            work += [pool.submit(load.roam, load.watch, number) for number in range(2)]
+
+            def goes_on():
+                goal = load.known[-1] + 10
+                until("clients go on", lambda: min(load.watched) > goal or any(each.done() for each in work))
+
+            try:
+                for fault in range(int(os.environ.get("FLOTILLA_TEST_FAULTS", 3))):
+                    host = hosts.leader() if fault % 2 == 0 else random.randrange(3)
+                    node = hosts.hosts[host][0].process
+                    if fault % 3 == 0:
+                        hosts.kill(host)
+                    else:
+                        node.send_signal(signal.SIGKILL if fault % 3 == 1 else signal.SIGSTOP)
+                    goes_on()
+                    node.send_signal(signal.SIGCONT)
+                    hosts.revive(host)
+                    goes_on()
+            finally:
+                load.is_over.set()
+            for each in work:
+                each.result()
+            self.assertEqual(len(load.acknowledged), len(set(load.acknowledged)))
+
+    def test_all_hosts_keep_the_revision_of_a_compaction_and_refuse_alike(self):
+        """etcd-io/etcd 17780 and 18667."""
+        with FlotillaHosts() as hosts:
+            client = hosts.client()
+            client.put("a")
+            client.call("kv/compaction", revision=revision(client.call("kv/deleterange", key=b64("a"))))
+            with self.assertRaisesRegex(Refused, "compacted"):
+                client.call("kv/txn", success=[*counters(0), {"request_range": {"key": b64("a"), "revision": 1}}])
+            for step, host in itertools.product((hosts.kill, hosts.revive), range(3)):
+                step(host)
+            hosts.wait()
+            self.assertEqual([revision(hosts.client(host).get("a", serializable=True)) for host in range(3)], [3] * 3)
+
+    def test_streams_end_with_their_gateway_or_on_request_without_a_leader(self):
+        with FlotillaHosts() as hosts:
+            client = hosts.client()
+            until("three members", lambda: len(client.call("cluster/member/list")["members"]) == 3)
+            watch = hosts.client(2).watch(key=b64("a"))
+            hosts.hosts[2][1].process.terminate()
+            self.assertRaisesRegex(Refused, "server stopped", next, watch)
+            self.assertEqual(hosts.hosts[2][1].process.wait(30), 0)
+            until("two members", lambda: len(client.call("cluster/member/list")["members"]) == 2)
+            patient = client.watch(key=b64("a"))
+            strict = client.stream({"create_request": {"key": b64("a")}}, **{"Grpc-Metadata-hasleader": "true"})
+            next(strict)
+            hosts.kill(1)
+            hosts.kill(2)
+            self.assertRaisesRegex(Refused, "no leader", next, strict)
+            self.assertEqual(client.request("GET", "/health"), (503, '{"health":"false"}'))
+            hosts.revive(1)
+            until("a put succeeds", lambda: client.put("a"))
+            self.assertEqual(next(patient)["events"][0]["kv"]["mod_revision"], "2")

@@ -1,0 +1,71 @@
+"""Several stores behind one gateway, certificates and rights."""
+
+import contextlib
+import unittest
+
+from grpc_client import Connection, encode
+from hosts import FlotillaHosts, free_address, run, until
+from json_client import Client, Refused, b64, revision
+
+
+class StoreTests(unittest.TestCase):
+    def test_a_tenant_that_does_not_read_fills_only_its_own_buffer(self):
+        with FlotillaHosts(1) as hosts:
+            address, pages = free_address(), free_address()
+            url, _ = hosts.gateway("--store", f"b={address}", "--buffer-max-bytes", 16 << 20, "--metrics-listen", pages)
+            first, second = Client(url), Client(f"http://{address}")
+            with contextlib.closing(Connection(url, stream_window=1_000)) as stalled:
+                for _ in range(40):
+                    stalled.call("Watch/Watch", {1: encode({1: b"key"})})
+                    next(stalled.messages)
+                first.put("key", "x" * 1_000_000)
+                until("streams are ended", lambda: first.metric('flotilla_etcd_calls_total{cluster="etcd",code="8"}'))
+                self.assertNotIn("kvs", second.get("key"))
+                watch = second.watch(key=b64("key"))
+                self.assertEqual(second.put("key", "y" * 1_000_000), revision(next(watch)))
+                self.assertLessEqual(first.metric("flotilla_etcd_buffer_bytes"), 16 << 20)
+            self.assertNotIn('"b"', first.request("GET", "/metrics")[1])
+            self.assertEqual(Client(f"http://{pages}").metric('flotilla_etcd_watches{cluster="b"}'), 1)
+
+    def test_a_certificate_chooses_the_store_and_the_rights(self):
+        with FlotillaHosts(1, clients=["a", "b", "c"]) as hosts:
+            access = hosts.folder / "tenants"
+            access.write_text("client/a write *\nclient/b read etcd-b\n")
+            url, _ = hosts.gateway("--store-by-certificate", "--access-file", access)
+            own = hosts.certificate("a")
+            run("etcdctl", "--endpoints", url, "--command-timeout=60s", "--cacert", own / "ca.crt",
+                "--cert", own / "tls.crt", "--key", own / "tls.key", "put", "/key", "1")
+            self.assertEqual(hosts.flotilla("get", "/key", "--cluster", "etcd-a"), "1\n")
+            reader = Client(url, hosts.certificate("b"))
+            self.assertNotIn("kvs", reader.get("/key"))
+            with self.assertRaisesRegex(Refused, "client/b may not write"):
+                reader.call("kv/txn", success=[{"request_txn": {"success": [{"request_put": {"key": b64("a")}}]}}])
+            for certificate in (hosts.certificate("c"), hosts.folder / "certs/node/n0"):
+                self.assertRaises(OSError, Client(url, certificate).get, "/key")
+            self.assertNotIn("etcdserver", run("sh", "-c", f"! curl -s --cacert {own}/ca.crt {url}/version"))
+            watch = reader.watch(key=b64("/key"))
+            access.write_text("client/a write *\n")
+            self.assertRaisesRegex(Refused, "client/b may not read", next, watch)
+
+    def test_a_full_store_has_an_alarm_until_there_is_room(self):
+        with FlotillaHosts(1) as hosts:
+            hosts.flotilla("cluster", "start", "small", "--machine=tree", "--members=n0", "--set", "max-bytes=9000")
+            client = Client(hosts.gateway("--cluster", "small")[0])
+            client.put("a", "x" * 10_000)
+            self.assertRaisesRegex(Refused, "database space exceeded", client.put, "b")
+            self.assertEqual(client.call("maintenance/alarm")["alarms"][0]["alarm"], "NOSPACE")
+            client.call("kv/deleterange", key=b64("a"))
+            until("the alarm ends", lambda: client.call("maintenance/alarm") == {})
+            client.put("b")
+
+    def test_a_deleted_store_stays_away_until_it_is_replaced(self):
+        with FlotillaHosts(1) as hosts:
+            client = hosts.client()
+            watch = client.watch(key=b64("a"))
+            hosts.flotilla("cluster", "delete", "etcd")
+            self.assertRaisesRegex(Refused, "no leader", next, watch)
+            until("the gateway knows", lambda: "can't be used" in hosts.hosts[0][1].output().split("is served")[-1])
+            self.assertRaisesRegex(Refused, "no leader", client.get, "a")
+            hosts.flotilla("cluster", "start", "etcd", "--machine=tree", "--members=n0", "--set", "first-revision=500")
+            until("the new store is served", lambda: revision(client.get("a", serializable=True)) == 500)
+            self.assertEqual(next(client.watch(key=b64("a"), start_revision=2))["compact_revision"], "500")
