@@ -11,7 +11,7 @@ from xml.etree import ElementTree
 from hosts import EtcdHosts, FlotillaHosts, run
 
 NEEDED = ["setuptools<80", "wheel", "pbr", "requests", "futurist", "testtools", "oslotest", "grpcio", "protobuf<3.21",
-          "six", "tenacity<8", "hypothesis<5", "mock", "pytest<8", "pytest-timeout"]
+          "six", "tenacity==6.1.0", "hypothesis<5", "mock", "pytest<8", "pytest-timeout"]
 
 
 class PythonClientTests(unittest.TestCase):
@@ -37,7 +37,7 @@ class PythonClientTests(unittest.TestCase):
             subprocess.run([self.folder / "bin/python", "-m", "pytest", "-q", "--tb=line", "--disable-warnings",
                             "--timeout=120", "--junitxml=report.xml"], cwd=hosts.folder / package, env=environment)
             cases = ElementTree.parse(hosts.folder / package / "report.xml").iter("testcase")
-            return {case.get("name") for case in cases if len(case) == 0}
+            return {case.get("classname").split(".")[-1] + "." + case.get("name") for case in cases if len(case) == 0}
 
     def compare(self, name, version, least, different):
         run(self.folder / "bin/pip", "download", "--no-deps", "--no-binary", name, "--no-build-isolation",
@@ -51,4 +51,7 @@ class PythonClientTests(unittest.TestCase):
         self.compare("etcd3gw", "2.0.0", 22, set())
 
     def test_python_etcd3(self):
-        self.compare("etcd3", "0.12.0", 60, set())
+        # The gateway has no hashes and no snapshots, and its alarms can't be set.
+        alarms = ["create_alarm_all_members", "create_alarm_specific_member", "list_alarms", "disarm_alarm"]
+        different = {"TestEtcd3.test_hash", "TestEtcd3.test_snapshot", *(f"TestAlarms.test_{name}" for name in alarms)}
+        self.compare("etcd3", "0.12.0", 75, different)
