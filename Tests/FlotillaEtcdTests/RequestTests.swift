@@ -36,6 +36,7 @@ struct RequestTests {
     @Test func `a body is split between its objects, and not in a string`() throws {
         let objects = [#"{"a":"}\"{\\"}"#, #" {"b":[{}]}"#].map { Array($0.utf8) }
         #expect(try JSONRequest.split(objects[0] + objects[1] + [10]) == objects)
+        #expect(throws: EtcdError.self) { try JSONRequest.split(Array(String(repeating: "{}", count: 10_001).utf8)) }
         #expect(try JSONRequest.split([]) == [Array("{}".utf8)])
     }
 

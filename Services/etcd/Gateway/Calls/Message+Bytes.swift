@@ -9,6 +9,7 @@ enum RequestLimits {
     /// A longer gRPC message is not read. Fragments of watches have this size too.
     static let messageBytes = 2 << 20
     static let jsonBytes = 4 << 20
+    static let jsonMessages = 10_000
     static let operations = 128
     static let depth = 32
     /// For each command or query.

@@ -43,6 +43,8 @@ final class GRPCConnection: ChannelInboundHandler {
             HTTP2Setting(parameter: .initialWindowSize, value: windowBytes),
             HTTP2Setting(parameter: .maxHeaderListSize, value: 16 << 10),
         ]
+        // These checks protect proxies. The gateway passes no header on, and messages have their own lengths.
+        (connection.headerBlockValidation, connection.contentLengthValidation) = (.disabled, .disabled)
         // Go's client pings after each answer, and may cancel all its calls at once. The default limits would disconnect it.
         var stream = NIOHTTP2Handler.StreamConfiguration()
         connection.controlFrameRateLimit.windowLength = .milliseconds(1)
@@ -50,6 +52,7 @@ final class GRPCConnection: ChannelInboundHandler {
         stream.streamResetFrameRateLimit.windowLength = .zero
         stream.streamErrorRateLimit.windowLength = .zero
         try channel.pipeline.syncOperations.addHandlers(
+            WriteJoiner(),
             NIOHTTP2Handler(mode: .server, connectionConfiguration: connection, streamConfiguration: stream),
             GRPCConnection(peer, on: channel.eventLoop))
     }

@@ -14,6 +14,9 @@ enum JSONRequest {
             case "\"": isInString.toggle()
             case _ where isInString: break
             case "{", "[":
+                guard objects.count < RequestLimits.jsonMessages else {
+                    throw EtcdError(.invalidArgument, "the body has more than \(RequestLimits.jsonMessages) requests")
+                }
                 depth += 1
                 if depth > RequestLimits.depth { throw RequestLimits.tooDeep }
             case "}", "]":
