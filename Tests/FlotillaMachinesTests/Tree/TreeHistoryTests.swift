@@ -76,4 +76,12 @@ struct TreeHistoryTests {
             }
         }
     }
+
+    @Test func `each change of a key within one revision knows the item before that revision`() throws {
+        let runner = TreeRunner()
+        try runner.put("a", "old")
+        let old = try runner.items().first
+        try runner.run(.remove(.all), .put("a", "new"), .put("b", "new"), .remove(.all))
+        #expect(try runner.changes(from: 3).map(\.beforeRevision) == [old, old, nil, old, nil])
+    }
 }

@@ -86,7 +86,10 @@ extension Tree {
             guard after > 0, ranges[after - 1].end.map({ event.record.compareKey(to: $0) < 0 }) ?? true else {
                 return true
             }
-            let change = change(of: event)
+            var change = change(of: event)
+            if event.replaced?.header.revision == change.revision, change.revision > history.kept {
+                change.earlier = .some(records.past(of: event.record, at: change.revision - 1, &budget)?.item())
+            }
             budget.bytes -= change.byteCount
             page.changes.append(change)
             return true

@@ -18,14 +18,15 @@ final class EventCache: Sendable {
     /// A `WatchResponse` that has nothing but this event.
     func encode(_ change: Tree.Change, withPrevious: Bool) throws -> Encoded {
         let key = Key(
-            revision: change.revision, place: change.position.place, hasPrevious: withPrevious && change.old != nil)
+            revision: change.revision, place: change.position.place,
+            hasPrevious: withPrevious && change.beforeRevision != nil)
         if let known = state.withLock({ $0.events[key] }) { return known }
         var event = WatchEvent()
         event.type = change.new == nil ? .delete : .put
         event.kv =
             change.new.map { Pair($0) }
             ?? .with { ($0.key, $0.modRevision) = (Data(change.key.bytes), change.revision) }
-        if withPrevious, let old = change.old { event.prevKv = Pair(old) }
+        if withPrevious, let old = change.beforeRevision { event.prevKv = Pair(old) }
         let encoded = try WatchResponse.with { $0.events = [event] }.encoded()
         state.withLock { state in
             if state.bytes > Self.byteLimit { state = ([:], 0) }

@@ -46,7 +46,11 @@ extension Tree {
         public var old: Item?
         /// The item after; `nil` if the key has gone.
         public var new: Item?
+        /// Set only if the same revision has changed the key before: the item one revision earlier, if there was one.
+        var earlier: Item??
 
+        /// The item one revision earlier. It differs from `old` if a transaction changes a key twice.
+        package var beforeRevision: Item? { earlier ?? old }
         /// The key as a path.
         public var path: TreePath { TreePath(key: key) }
         public var revision: Int64 { position.revision }
@@ -54,7 +58,9 @@ extension Tree {
         /// Whether the item before is missing, because it was compacted.
         package var lacksOld: Bool { old == nil && new?.version != 1 }
 
-        var byteCount: Int { key.bytes.count + (old?.byteCount ?? 0) + (new?.byteCount ?? 0) + 128 }
+        var byteCount: Int {
+            key.bytes.count + (old?.byteCount ?? 0) + (new?.byteCount ?? 0) + (earlier??.byteCount ?? 0) + 128
+        }
     }
 
     /// Asks for the changes in some ranges.
@@ -104,12 +110,15 @@ extension Tree.Change: WireCodable {
         buffer.write(tag: cause.rawValue)
         buffer.write(optional: old)
         buffer.write(optional: new)
+        buffer.writeBool(earlier != nil)
+        if let earlier { buffer.write(optional: earlier) }
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
         self.init(
             key: try reader.treeKey(), position: try Tree.Position(from: &reader), cause: try reader.option(),
             old: try reader.optional(), new: try reader.optional())
+        if try reader.bool() { earlier = .some(try reader.optional()) }
     }
 }
 

@@ -27,7 +27,9 @@ extension Tree {
         /// Whether its end is above a key.
         func reaches(_ key: Key) -> Bool { end.map { key < $0 } ?? true }
 
-        var isSingleKey: Bool { end.map { $0.bytes.last == 0 && $0.bytes.dropLast() == start.bytes[...] } ?? false }
+        package var isSingleKey: Bool {
+            end.map { $0.bytes.last == 0 && $0.bytes.dropLast() == start.bytes[...] } ?? false
+        }
 
         var byteCount: Int { start.bytes.count + (isSingleKey ? 0 : end?.bytes.count ?? 0) }
 
