@@ -211,7 +211,9 @@ let gateway: [Target] = [
             nioPosix, crypto,
         ]),
     program("FlotillaEtcdCommand", in: "Services/etcd/Main", ["FlotillaEtcd", "FlotillaServing"]),
-    tests("FlotillaEtcdTests", ["FlotillaEtcd", "EtcdMessages", "Flotilla", "FlotillaServing", protobuf, arguments]),
+    tests(
+        "FlotillaEtcdTests",
+        ["FlotillaEtcd", "EtcdMessages", "Flotilla", "FlotillaServing", protobuf, arguments, nioPosix]),
 ]
 let gatewayProducts: [Product] = [.executable(name: "flotilla-etcd", targets: ["FlotillaEtcdCommand"])]
 let gatewayPackages: [Package.Dependency] = [

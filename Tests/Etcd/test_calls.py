@@ -1,6 +1,7 @@
 """Long answers, streams, and what differs from etcd, on one host."""
 
 import contextlib
+import re
 import struct
 import unittest
 
@@ -105,6 +106,5 @@ class CallTests(unittest.TestCase):
     def test_the_alerts_have_their_metrics(self):
         page = self.client.request("GET", "/metrics")[1]
         run("promtool", "check", "metrics", text=page)
-        words = (ROOT / "ops/prometheus/flotilla.rules.yml").read_text().replace("(", " ").replace("{", " ").split()
-        used = {word for word in words if word.startswith("flotilla_etcd_")}
+        used = set(re.findall(r"flotilla_etcd_\w+", (ROOT / "ops/prometheus/flotilla.rules.yml").read_text()))
         self.assertTrue(used and used <= set(page.split()), used)

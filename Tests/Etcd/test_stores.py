@@ -3,7 +3,7 @@
 import contextlib
 import unittest
 
-from grpc_client import Connection, encode
+from grpc_client import Connection, decode, encode
 from hosts import FlotillaHosts, free_address, run, until
 from json_client import Client, Refused, b64, revision
 
@@ -19,13 +19,32 @@ class StoreTests(unittest.TestCase):
                     stalled.call("Watch/Watch", {1: encode({1: b"key"})})
                     next(stalled.messages)
                 first.put("key", "x" * 1_000_000)
-                until("streams are ended", lambda: first.metric('flotilla_etcd_calls_total{cluster="etcd",code="8"}'))
+                until("the watches have events", lambda: first.metric("flotilla_etcd_buffer_bytes") > 2_000_000)
+                first.put("key", "x" * 1_000_000)
+                self.assertEqual(first.metric("flotilla_etcd_watches"), 40)
+                for _ in range(40):
+                    stalled.call("KV/Range", {1: b"key"})
+                until("calls are refused", lambda: first.metric('flotilla_etcd_calls_total{cluster="etcd",code="8"}'))
                 self.assertNotIn("kvs", second.get("key"))
                 watch = second.watch(key=b64("key"))
                 self.assertEqual(second.put("key", "y" * 1_000_000), revision(next(watch)))
                 self.assertLessEqual(first.metric("flotilla_etcd_buffer_bytes"), 16 << 20)
             self.assertNotIn('"b"', first.request("GET", "/metrics")[1])
             self.assertEqual(Client(f"http://{pages}").metric('flotilla_etcd_watches{cluster="b"}'), 1)
+
+    def test_long_answers_take_turns_in_a_small_buffer(self):
+        with FlotillaHosts(1, flags=["--buffer-max-bytes", str(32 << 20)]) as hosts:
+            client, connection = hosts.client(), self.enterContext(contextlib.closing(Connection(hosts.urls[0])))
+            for number in range(50):
+                client.put(f"k{number}", "x" * 100_000)
+            for _ in range(12):
+                connection.call("KV/Range", {1: b"k", 2: b"l"})
+            self.assertEqual([len(decode(next(connection.messages)[1])[2]) for _ in range(12)], [50] * 12)
+            for _ in range(12):
+                connection.call("Watch/Watch", {1: encode({1: b"k", 2: b"l", 6: True})})
+                next(connection.messages)
+            client.call("kv/deleterange", key=b64("k"), range_end=b64("l"))
+            self.assertEqual([len(decode(next(connection.messages)[1])[11]) for _ in range(12)], [50] * 12)
 
     def test_a_certificate_chooses_the_store_and_the_rights(self):
         with FlotillaHosts(1, clients=["a", "b", "c"]) as hosts:
@@ -65,7 +84,8 @@ class StoreTests(unittest.TestCase):
             hosts.flotilla("cluster", "delete", "etcd")
             self.assertRaisesRegex(Refused, "no leader", next, watch)
             until("the gateway knows", lambda: "can't be used" in hosts.hosts[0][1].output().split("is served")[-1])
-            self.assertRaisesRegex(Refused, "no leader", client.get, "a")
+            # The gateway looks for the cluster several times meanwhile.
+            self.assertRaisesRegex(AssertionError, "no leader", until, "it is back", lambda: client.get("a"), 3)
             hosts.flotilla("cluster", "start", "etcd", "--machine=tree", "--members=n0", "--set", "first-revision=500")
             until("the new store is served", lambda: revision(client.get("a", serializable=True)) == 500)
             self.assertEqual(next(client.watch(key=b64("a"), start_revision=2))["compact_revision"], "500")

@@ -118,7 +118,7 @@ final class Gateway: Service {
             return refusals.next <= .now() ? exchange(&refusals, with: (.now() + .seconds(1), 0)).unlogged : nil
         }
         if let count {
-            logger.warning("refused a connection from \(origin): \(reason)", metadata: ["refused": "\(count)"])
+            logger.warning("a connection from \(origin) was not opened: \(reason)", metadata: ["count": "\(count)"])
         }
     }
 

@@ -22,19 +22,17 @@ package struct WatchOrigin: Sendable {
 /// One watch in the hub of a client. It never waits for changes, so one task can serve many. It leaves the hub when it is
 /// released.
 package final class HubWatch: Sendable {
-    private let tree: ClusterClient<Tree>
     private let shift: WatchDesk.Shift
     private let number: Int
 
     /// - Parameters:
     ///   - wantsProgress: whether it also gets empty pages, when only other keys have changed.
-    ///   - wake: called on any thread when `poll` may have something new.
+    ///   - wake: called on any thread when `next` may have something new.
     package init(
         _ origin: WatchOrigin, _ ranges: [Tree.KeyRange], from start: Tree.Position, wantsProgress: Bool = false,
         wake: @escaping @Sendable () -> Void
     ) {
-        tree = origin.tree
-        let desk = tree.client.companion("watches of \(tree.name)") { WatchDesk() }
+        let desk = origin.tree.client.companion("watches of \(origin.tree.name)") { WatchDesk() }
         (shift, number) = desk.join(origin, wake) { $0.add(ranges, from: start, wantsProgress: wantsProgress) }
     }
 
@@ -42,19 +40,13 @@ package final class HubWatch: Sendable {
 
     func leave() { shift.remove(number) }
 
-    /// The next changes; `nil` until `wake` is called. The page may be empty.
-    ///
-    /// - Throws: `FlotillaError` with `compacted` if they are gone.
-    package nonisolated(nonsending) func poll() async throws -> Tree.ChangePage? {
-        switch try shift.withHub({ $0.next(for: number) }) {
-        case .page(let page): return page
-        case .wait: return nil
-        case .fetch(let request):
-            let reply = try await persistently { try await tree.read(.changes(request), as: "watch", .consistent, nil) }
-            guard case .changes(let page) = reply.outcome else { throw Tree.Outcome.unexpected }
-            try shift.withHub { $0.move(number, to: page.next) }
-            return page
-        }
+    package func next() throws -> WatchHub.Next { try shift.withHub { $0.next(for: number) } }
+
+    /// Moves past the changes that its owner has fetched, and returns them.
+    package func move(past reply: Tree.Reply) throws -> Tree.ChangePage {
+        guard case .changes(let page) = reply.outcome else { throw Tree.Outcome.unexpected }
+        try shift.withHub { $0.move(number, to: page.next) }
+        return page
     }
 
     /// See `WatchHub.progress(of:)`.

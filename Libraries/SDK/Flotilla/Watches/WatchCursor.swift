@@ -36,8 +36,15 @@ final class WatchCursor: Sendable {
     private func nextOfRanges() async throws -> Tree.ChangePage {
         while true {
             try Task.checkCancellation()
-            if let page = try await watch.poll() { return page }
-            guard await signal.wait() else { throw CancellationError() }
+            switch try watch.next() {
+            case .page(let page): return page
+            case .wait: guard await signal.wait() else { throw CancellationError() }
+            case .fetch(let request):
+                let reply = try await persistently {
+                    try await origin.tree.read(.changes(request), as: "watch", .consistent, nil)
+                }
+                return try watch.move(past: reply)
+            }
         }
     }
 }

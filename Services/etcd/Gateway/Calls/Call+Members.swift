@@ -31,7 +31,9 @@ extension Call {
     }
 
     func status(_: EmptyRequest) async throws -> StatusResponse {
-        let result = try await link.ask(.status)
+        // Without a leader, any member answers, and the status says so.
+        let current = try? await link.ask(.status, timeout: .seconds(2))
+        let result = if let current { current } else { try await link.ask(.status, mayBeStale: true) }
         let status = try result.answer.status()
         let leader = gateways(in: status).first { $0.home == result.name?.node.description } ?? link.own
         return .with {
@@ -41,7 +43,8 @@ extension Call {
             ($0.dbSize, $0.dbSizeInUse) = (Int64(status.byteCount), Int64(status.byteCount))
             ($0.raftIndex, $0.raftAppliedIndex) = (result.index.rawValue, result.index.rawValue)
             $0.raftTerm = result.term.rawValue
-            if status.isFull { $0.errors = ["memberID:\(link.own.memberID) alarm:NOSPACE "] }
+            if current == nil { ($0.leader, $0.errors) = (0, [EtcdError.noLeader.message]) }
+            if status.isFull { $0.errors += ["memberID:\(link.own.memberID) alarm:NOSPACE "] }
         }
     }
 

@@ -22,6 +22,15 @@ extension Call {
     }
 
     private func answer(_ read: Tree.Read, mayBeStale: Bool) async throws -> Encoded {
+        do { return try await collect(read, mayBeStale: mayBeStale, hasTurn: false) } catch is NeedsTurn {
+            // It starts again, so that it holds no page while it waits.
+            return try await link.longRanges.take { try await collect(read, mayBeStale: mayBeStale, hasTurn: true) }
+        }
+    }
+
+    private struct NeedsTurn: Error {}
+
+    private func collect(_ read: Tree.Read, mayBeStale: Bool, hasTurn: Bool) async throws -> Encoded {
         var pairs = RangePairs(for: read)
         var response = RangeResponse()
         var (next, reserved) = (pairs.firstRead, 0)
@@ -29,6 +38,7 @@ extension Call {
         while true {
             let reply = try await link.ask(.page(next), mayBeStale: mayBeStale).answer
             let page = try reply.outcome.asPage()
+            if page.next != nil, !hasTurn { throw NeedsTurn() }
             if !response.hasHeader { response.header = link.header(at: reply.revision) }
             if next.revision == 0 { next.revision = reply.revision }
             response.count += Int64(page.count)

@@ -4,11 +4,13 @@ import FlotillaAccess
 /// The client of one connection. Both transports run their calls through it.
 final class Peer: Sendable {
     let tenant: Tenant
+    let backlog: Backlog
     /// `nil` without TLS.
     private let identity: (name: CertifiedName, security: GatewaySecurity)?
 
     init(of tenant: Tenant, identity: (name: CertifiedName, security: GatewaySecurity)?) {
         (self.tenant, self.identity) = (tenant, identity)
+        backlog = Backlog(limit: tenant.meter.bufferLimit / 16)
     }
 
     func require(_ right: Right) throws {
@@ -39,9 +41,11 @@ final class Peer: Sendable {
         try tenant.add(stream, of: self)
         defer { tenant.remove(stream) }
         try await stream.run { [self] in
-            try await handle(Call(peer: self, link: tenant.link(), memory: memory), stream) { answers in
+            try await handle(Call(peer: self, link: tenant.link(), memory: memory), stream) { [backlog] answers in
                 let bytes = answers.reduce(0) { $0 + $1.count }
                 try memory.add(bytes)
+                backlog.add(bytes)
+                defer { backlog.add(-bytes) }
                 try await send(answers)
                 memory.remove(bytes)
             }

@@ -13,6 +13,13 @@ final class StoreLink: Sendable {
     let tree: ClusterClient<Tree>
     let own: GatewayAnnouncement
     let events = EventCache()
+    /// Long answers are collected one after the other. Side by side they would fill the buffer before any is whole.
+    let longRanges: Turns
+    let longRevisions: Turns
+    /// A node answers the queries that it has without a break, and all its clusters wait.
+    private let scans: Turns
+    /// All other commands and queries. More at a time would gain no speed.
+    private let requests: Turns
     private let clusterID: UInt64
     private let memberID: UInt64
     private let seen = Mutex(Seen())
@@ -20,6 +27,9 @@ final class StoreLink: Sendable {
     /// - Parameter tree: it must be pinned.
     init(to tree: ClusterClient<Tree>, as own: GatewayAnnouncement) {
         (self.tree, self.own, memberID, clusterID) = (tree, own, own.memberID, max(1, tree.identity?.high ?? 0))
+        let loop = tree.client.eventLoop
+        (longRanges, longRevisions) = (Turns(2, on: loop), Turns(1, on: loop))
+        (scans, requests) = (Turns(8, on: loop), Turns(256, on: loop))
     }
 
     func header(at revision: Int64) -> ResponseHeader {
@@ -34,7 +44,7 @@ final class StoreLink: Sendable {
 
     /// - Throws: also the tree's refusal.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
-        let result = try await tree.process(command)
+        let result = try await requests.take(within: RequestLimits.time) { try await tree.process(command) }
         try accept(result.reply, result.index, result.term)
         return result.reply
     }
@@ -44,10 +54,10 @@ final class StoreLink: Sendable {
     func ask(
         _ query: Tree.Query, mayBeStale: Bool = false, timeout: Duration? = nil
     ) async throws -> QueryResult<Tree.Reply> {
-        let result =
-            if mayBeStale, let local = await askAnyMember(query) { local } else {
-                try await tree.ask(query, timeout: timeout)
-            }
+        let result = try await (query.mayScan ? scans : requests).take(within: timeout ?? RequestLimits.time) {
+            if mayBeStale, let local = await askAnyMember(query) { return local }
+            return try await tree.ask(query, timeout: timeout)
+        }
         try accept(result.answer, result.index, result.term)
         return result
     }
@@ -63,5 +73,17 @@ final class StoreLink: Sendable {
     private func accept(_ reply: Tree.Reply, _ index: LogIndex, _ term: Term) throws {
         seen.withLock { ($0.index, $0.term) = (max($0.index, index), max($0.term, term)) }
         if case .refused(let refusal) = reply.outcome { throw refusal }
+    }
+}
+
+extension Tree.Query {
+    /// Whether it may look at thousands of records.
+    var mayScan: Bool {
+        switch self {
+        case .revision, .status: false
+        case .page(let read): !read.range.isSingleKey
+        case .leases(_, let limit): limit > 1
+        case .perform, .changes, .keys: true
+        }
     }
 }

@@ -99,6 +99,9 @@ final class Tenant: Sendable {
         (own.name, own.clientURL, own.home) = (settings.name ?? url, url, settings.home?.description ?? "")
         let members = try await tree.location().configuration.members
         own.peerUrls = members.filter { $0.id.node == settings.home }.map { "flotilla://\($0.address)" }
+        if let home = settings.home, own.peerUrls.isEmpty {
+            logger.warning("home: the cluster has no member on \(home)")
+        }
         let link = StoreLink(to: tree, as: own)
         // No read may be older than what this gateway has answered before a restart.
         _ = try await link.ask(.revision)

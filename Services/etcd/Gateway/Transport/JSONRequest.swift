@@ -68,7 +68,9 @@ private struct FaultSearch {
         } catch JSONDecodingError.unknownField {
             return
         } catch {
-            throw EtcdError(.invalidArgument, "\(path.isEmpty ? "the body" : path): the value is not valid (\(error))")
+            throw EtcdError(
+                .invalidArgument,
+                "\(path.isEmpty ? "the body" : path): the value does not fit the field's type (bytes need base64)")
         }
         for (name, inner) in (object ?? [:]).sorted(by: { $0.key < $1.key }) {
             try check(inner, at: path.isEmpty ? name : "\(path).\(name)") { enclose([name: $0]) }

@@ -1,6 +1,7 @@
 import EtcdMessages
 import Flotilla
 import Foundation
+import NIOCore
 import SwiftProtobuf
 import Synchronization
 
@@ -9,13 +10,14 @@ import Synchronization
 final class WatchStream {
     private final class Watch {
         let cursor: HubWatch
+        let range: Tree.KeyRange
         let byteCount: Int
         let wantsNotices: Bool
         var events: WatchEvents
         var hadEvents = false
 
-        init(_ cursor: HubWatch, _ events: WatchEvents, _ request: WatchCreateRequest) {
-            (self.cursor, self.events, wantsNotices) = (cursor, events, request.progressNotify)
+        init(_ cursor: HubWatch, of range: Tree.KeyRange, _ events: WatchEvents, _ request: WatchCreateRequest) {
+            (self.cursor, self.range, self.events, wantsNotices) = (cursor, range, events, request.progressNotify)
             byteCount = 1_024 + 2 * (request.key.count + request.rangeEnd.count)
         }
     }
@@ -41,6 +43,7 @@ final class WatchStream {
     private var wantedProgress: Int64?
     /// The watch that wakes the task whenever the hub moves, while that request is open.
     private weak var lookout: Watch?
+    private var noticeTimer: Scheduled<Void>?
     private var unsent: [Encoded] = []
     private var unsentBytes = 0
 
@@ -53,10 +56,8 @@ final class WatchStream {
     /// Serves until it is cancelled, also after the client's last request.
     func run() async throws {
         defer { meter.watches.subtract(watches.count, ordering: .relaxed) }
-        let (news, signal) = (news, requests.signal)
-        let interval = call.peer.tenant.settings.progressInterval * Double.random(in: 1...1.1)
-        async let _: Void = Self.ring(news, signal, every: interval)
-        while await signal.wait() {
+        defer { noticeTimer?.cancel() }
+        while await requests.signal.wait() {
             try await handle(requests.take().requests.map { try WatchRequest(request: $0) })
             for id in news.ready.withLock({ exchange(&$0, with: []) }) {
                 try await advance(id)
@@ -69,20 +70,12 @@ final class WatchStream {
         throw CancellationError()
     }
 
-    private static func ring(_ news: News, _ signal: Signal, every interval: Duration) async {
-        while (try? await Task.sleep(for: interval)) != nil {
-            news.areNoticesDue.store(true, ordering: .relaxed)
-            signal.raise()
-        }
-    }
-
     // MARK: Requests
 
     private func handle(_ batch: [WatchRequest]) async throws {
         guard !batch.isEmpty else { return }
         // Other gateways write too, so only the leader knows which revision is the present.
-        let link = call.link
-        let origin = WatchOrigin(of: link.tree, at: try await persistently { try await link.ask(.revision).answer })
+        let origin = WatchOrigin(of: call.link.tree, at: try await ask(.revision))
         for request in batch {
             switch request.request {
             case .createRequest(let create)?: try start(create, at: origin)
@@ -111,11 +104,12 @@ final class WatchStream {
         }
         let wake = waker(of: id)
         let watch = Watch(
-            HubWatch(origin, [range], from: Tree.Position(revision: first), wake: wake),
+            HubWatch(origin, [range], from: Tree.Position(revision: first), wake: wake), of: range,
             WatchEvents(id: id, request, compactedRevision: origin.compactedRevision), request)
         try call.memory.add(watch.byteCount)
         watches[id] = watch
         meter.watches.add(1, ordering: .relaxed)
+        if watch.wantsNotices { planNotices() }
         wake()
     }
 
@@ -153,23 +147,50 @@ final class WatchStream {
         }
     }
 
-    /// Takes one page, so that all watches get their turn.
+    /// Takes one page, or the rest of a long revision, so that the other watches are served too.
     private func advance(_ id: Int64) async throws {
         guard let watch = watches[id] else { return }
-        let link = call.link
+        try await call.peer.backlog.waitForRoom()
         do {
-            guard let page = try await watch.cursor.poll() else { return }
-            let before = watch.events.waitingBytes
-            for message in try watch.events.add(page, cache: link.events, header: link.header) {
-                enqueue(message)
-                watch.hadEvents = true
+            var page: Tree.ChangePage
+            switch try watch.cursor.next() {
+            case .wait: return
+            case .page(let buffered): page = buffered
+            case .fetch(let request):
+                let reply = try await ask(.changes(request))
+                // Other streams may have fetched at the same time. This one then asks again when there is room.
+                guard call.peer.backlog.hasRoom else { return waker(of: id)() }
+                page = try watch.cursor.move(past: reply)
             }
-            try call.memory.add(watch.events.waitingBytes - before)
+            try deliver(page, to: watch)
+            if watch.events.waitingBytes > Self.batchBytes {
+                try await call.link.longRevisions.take {
+                    let revision = page.next.revision
+                    while page.wholeRevision < revision, call.peer.backlog.hasRoom {
+                        let request = Tree.ChangeRequest(from: page.next, in: [watch.range])
+                        page = try watch.cursor.move(past: await ask(.changes(request)))
+                        try deliver(page, to: watch)
+                    }
+                    try await flush()
+                }
+            }
             if try watch.cursor.progress() == nil { waker(of: id)() }
-        } catch let error as FlotillaError where error.code == .compacted {
-            let reply = try await persistently { try await link.ask(.revision).answer }
-            if end(id) { try reportCompaction(to: id, at: reply.compactedRevision) }
+        } catch let refusal as Tree.Refusal where refusal.reason == .compacted {
+            if end(id) { try reportCompaction(to: id, at: await ask(.revision).compactedRevision) }
         }
+    }
+
+    private func deliver(_ page: Tree.ChangePage, to watch: Watch) throws {
+        let before = watch.events.waitingBytes
+        for message in try watch.events.add(page, cache: call.link.events, header: call.link.header) {
+            enqueue(message)
+            watch.hadEvents = true
+        }
+        try call.memory.add(watch.events.waitingBytes - before)
+    }
+
+    private func ask(_ query: Tree.Query) async throws -> Tree.Reply {
+        try await persistently { [link = call.link] in try await link.ask(query).answer }
     }
 
     private func reportCompaction(to id: Int64, at revision: Int64) throws {
@@ -192,10 +213,21 @@ final class WatchStream {
         try answer(Self.noID, at: revision)
     }
 
+    private func planNotices() {
+        guard noticeTimer == nil else { return }
+        let interval = call.peer.tenant.settings.progressInterval * Double.random(in: 1...1.1)
+        noticeTimer = call.link.tree.client.eventLoop.scheduleTask(in: interval.timeAmount) { [news, requests] in
+            news.areNoticesDue.store(true, ordering: .relaxed)
+            requests.signal.raise()
+        }
+    }
+
     private func sendNotices() throws {
+        noticeTimer = nil
         for (id, watch) in watches where watch.wantsNotices {
             if !watch.hadEvents, let revision = try watch.cursor.progress() { try answer(id, at: revision) }
             watch.hadEvents = false
+            planNotices()
         }
     }
 
