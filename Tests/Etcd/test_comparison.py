@@ -133,6 +133,13 @@ class ComparisonTests(unittest.TestCase):
         print(dict(outcomes))
         self.assertGreaterEqual(len(outcomes), 12)
 
+    def test_a_key_that_changes_twice_in_one_revision(self):
+        put, delete = {"request_put": {"key": b64("a")}}, {"request_delete_range": EVERYTHING}
+        watches = [client.watch(prev_kv=True, **EVERYTHING) for client in self.clients]
+        for operations in ([put], [delete, put], [put, delete], [put, delete], [put], [delete, put, delete]):
+            last = revision(self.same("kv/txn", {"success": operations}))
+        self.assertEqual(*[events(watch, last) for watch in watches])
+
     def test_short_leases_and_calls_without_state(self):
         for seconds in (-5, 0, 1, 3):
             self.same("lease/grant", {"ID": 10 + seconds, "TTL": seconds})

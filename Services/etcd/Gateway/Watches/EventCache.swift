@@ -17,16 +17,16 @@ final class EventCache: Sendable {
 
     /// A `WatchResponse` that has nothing but this event.
     func encode(_ change: Tree.Change, withPrevious: Bool) throws -> Encoded {
-        let key = Key(
-            revision: change.revision, place: change.position.place,
-            hasPrevious: withPrevious && change.beforeRevision != nil)
+        // A key that one transaction deletes and puts again counts as new.
+        let previous = withPrevious && change.new?.createRevision != change.revision ? change.beforeRevision : nil
+        let key = Key(revision: change.revision, place: change.position.place, hasPrevious: previous != nil)
         if let known = state.withLock({ $0.events[key] }) { return known }
         var event = WatchEvent()
         event.type = change.new == nil ? .delete : .put
         event.kv =
             change.new.map { Pair($0) }
             ?? .with { ($0.key, $0.modRevision) = (Data(change.key.bytes), change.revision) }
-        if withPrevious, let old = change.beforeRevision { event.prevKv = Pair(old) }
+        if let previous { event.prevKv = Pair(previous) }
         let encoded = try WatchResponse.with { $0.events = [event] }.encoded()
         state.withLock { state in
             if state.bytes > Self.byteLimit { state = ([:], 0) }
