@@ -37,7 +37,8 @@ class PythonClientTests(unittest.TestCase):
             subprocess.run([self.folder / "bin/python", "-m", "pytest", "-q", "--tb=line", "--disable-warnings",
                             "--timeout=120", "--junitxml=report.xml"], cwd=hosts.folder / package, env=environment)
             cases = ElementTree.parse(hosts.folder / package / "report.xml").iter("testcase")
-            return {case.get("classname").split(".")[-1] + "." + case.get("name") for case in cases if len(case) == 0}
+            return {case.get("classname").split(".")[-1] + "." + case.get("name") for case in cases
+                    if not {part.tag for part in case} & {"failure", "error", "skipped"}}
 
     def compare(self, name, version, least, different):
         run(self.folder / "bin/pip", "download", "--no-deps", "--no-binary", name, "--no-build-isolation",

@@ -14,12 +14,16 @@ final class StoreLink: Sendable {
     let own: GatewayAnnouncement
     let events = EventCache()
     /// Long answers are collected one after the other. Side by side they would fill the buffer before any is whole.
+    /// These turns pass on after a second, so a slow client can't keep them.
     let longRanges: Turns
     let longRevisions: Turns
-    /// A node answers the queries that it has without a break, and all its clusters wait.
+    /// All clusters of a node wait while it scans.
     private let scans: Turns
     /// All other commands and queries. More at a time would gain no speed.
-    private let requests: Turns
+    private let commands: Turns
+    private let queries: Turns
+    /// A lease must not end because its renewal waits behind a flood of writes.
+    private let renewals: Turns
     private let clusterID: UInt64
     private let memberID: UInt64
     private let seen = Mutex(Seen())
@@ -28,8 +32,11 @@ final class StoreLink: Sendable {
     init(to tree: ClusterClient<Tree>, as own: GatewayAnnouncement) {
         (self.tree, self.own, memberID, clusterID) = (tree, own, own.memberID, max(1, tree.identity?.high ?? 0))
         let loop = tree.client.eventLoop
-        (longRanges, longRevisions) = (Turns(2, on: loop), Turns(1, on: loop))
-        (scans, requests) = (Turns(8, on: loop), Turns(256, on: loop))
+        (longRanges, longRevisions) = (
+            Turns(2, longest: .seconds(1), on: loop), Turns(1, longest: .seconds(1), on: loop)
+        )
+        (scans, commands, queries) = (Turns(8, on: loop), Turns(256, on: loop), Turns(64, on: loop))
+        renewals = Turns(64, on: loop)
     }
 
     func header(at revision: Int64) -> ResponseHeader {
@@ -44,7 +51,8 @@ final class StoreLink: Sendable {
 
     /// - Throws: also the tree's refusal.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
-        let result = try await requests.take(within: RequestLimits.time) { try await tree.process(command) }
+        let turns = if case .keepAlive = command { renewals } else { command.mayScan ? scans : commands }
+        let result = try await turns.take(within: RequestLimits.time) { try await tree.process(command) }
         try accept(result.reply, result.index, result.term)
         return result.reply
     }
@@ -54,7 +62,7 @@ final class StoreLink: Sendable {
     func ask(
         _ query: Tree.Query, mayBeStale: Bool = false, timeout: Duration? = nil
     ) async throws -> QueryResult<Tree.Reply> {
-        let result = try await (query.mayScan ? scans : requests).take(within: timeout ?? RequestLimits.time) {
+        let result = try await (query.mayScan ? scans : queries).take(within: timeout ?? RequestLimits.time) {
             if mayBeStale, let local = await askAnyMember(query) { return local }
             return try await tree.ask(query, timeout: timeout)
         }
@@ -66,24 +74,17 @@ final class StoreLink: Sendable {
     private func askAnyMember(_ query: Tree.Query) async -> QueryResult<Tree.Reply>? {
         let seen = seen.withLock { $0 }
         let entry = AppliedEntry(index: seen.index)
-        let result = try? await tree.ask(query, consistency: .local, after: entry, timeout: .milliseconds(500))
-        return result.flatMap { $0.answer.revision >= seen.revision ? $0 : nil }
+        // After a timeout the client looks for another member.
+        for _ in 0..<2 {
+            if let result = try? await tree.ask(query, consistency: .local, after: entry, timeout: .milliseconds(400)) {
+                return result.answer.revision >= seen.revision ? result : nil
+            }
+        }
+        return nil
     }
 
     private func accept(_ reply: Tree.Reply, _ index: LogIndex, _ term: Term) throws {
         seen.withLock { ($0.index, $0.term) = (max($0.index, index), max($0.term, term)) }
         if case .refused(let refusal) = reply.outcome { throw refusal }
-    }
-}
-
-extension Tree.Query {
-    /// Whether it may look at thousands of records.
-    var mayScan: Bool {
-        switch self {
-        case .revision, .status: false
-        case .page(let read): !read.range.isSingleKey
-        case .leases(_, let limit): limit > 1
-        case .perform, .changes, .keys: true
-        }
     }
 }

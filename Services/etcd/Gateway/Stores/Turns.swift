@@ -2,8 +2,7 @@ import Flotilla
 import NIOCore
 import Synchronization
 
-/// Lets some tasks work at a time, in the order in which they ask. A turn passes on after a second, so a task that waits
-/// for its client or for a leader can't block the others.
+/// Lets some tasks work at a time, in the order in which they ask.
 final class Turns: Sendable {
     private struct State {
         /// When each turn began, by the number of its task.
@@ -16,10 +15,14 @@ final class Turns: Sendable {
     }
 
     private let count: Int
+    private let longest: TimeAmount?
     private let loop: any EventLoop
     private let state = Mutex(State())
 
-    init(_ count: Int, on loop: any EventLoop) { (self.count, self.loop) = (count, loop) }
+    /// - Parameter longest: when a turn passes on although its work has not ended.
+    init(_ count: Int, longest: TimeAmount? = nil, on loop: any EventLoop) {
+        (self.count, self.longest, self.loop) = (count, longest, loop)
+    }
 
     /// - Throws: `FlotillaError` with `timeout` if the turn does not come in time; the work has not begun then.
     func take<Value>(within time: Duration? = nil, _ work: () async throws -> Value) async throws -> Value {
@@ -49,7 +52,7 @@ final class Turns: Sendable {
         let now = loop.now
         let late = change { state in
             state.isTimerSet = false
-            state.working = state.working.filter { now < $0.value + .seconds(1) }
+            if let longest { state.working = state.working.filter { now < $0.value + longest } }
             return state.waiting.values.filter { $0.deadline <= now }
         }
         for waiter in late { waiter.signal.raise() }
