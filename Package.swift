@@ -349,7 +349,7 @@ let testTargets: [Target] = [
             "ShopServer", "NextShop", "FlotillaCoding",
             "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", "TenantHost", nioCore, nioPosix,
             "LeaseUser", "Discovery",
-        ]),
+        ] + (hasGateway ? ["FlotillaEtcdCommand"] : [])),
     // A program with a node in its process, for the soak test.
     program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A program that holds locks or works on a queue, for the soak test.
