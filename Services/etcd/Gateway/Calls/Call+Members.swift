@@ -31,7 +31,7 @@ extension Call {
     }
 
     func status(_: EmptyRequest) async throws -> StatusResponse {
-        // Without a leader, any member answers, and the status says so.
+        // If no leader answers in time, any member does, and the status says so. The second query throws what lasts.
         let current = try? await link.ask(.status, timeout: .seconds(2))
         let result = if let current { current } else { try await link.ask(.status, mayBeStale: true) }
         let status = try result.answer.status()

@@ -74,7 +74,7 @@ final class StoreLink: Sendable {
     private func askAnyMember(_ query: Tree.Query) async -> QueryResult<Tree.Reply>? {
         let seen = seen.withLock { $0 }
         let entry = AppliedEntry(index: seen.index)
-        // After a timeout the client looks for another member.
+        // After a timeout the client looks for another member. An error that lasts comes again from the leader.
         for _ in 0..<2 {
             if let result = try? await tree.ask(query, consistency: .local, after: entry, timeout: .milliseconds(400)) {
                 return result.answer.revision >= seen.revision ? result : nil

@@ -38,6 +38,7 @@ final class StoreMeter: Sendable {
     /// The page `/metrics`.
     static func text(of tenants: [Tenant], as format: MetricsText.Format) -> String {
         var text = MetricsText(format)
+        // A system without /proc has no such metric.
         let fields = (try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8))?.split(separator: " ")
         if let pages = fields?.dropFirst().first.flatMap({ Double($0) }) {
             text.add(

@@ -61,6 +61,7 @@ final class Tenant: Sendable {
         throw state.withLock { $0.failure }
     }
 
+    /// Whether a leader answers within a second. Any error counts as no answer.
     func hasLeader() async -> Bool {
         (try? await link(within: .seconds(1)).ask(.revision, timeout: .seconds(1))) != nil
     }
