@@ -1,9 +1,11 @@
+import Flotilla
 import Foundation
+import NIOCore
 import Testing
 
 /// Nodes and archivers go on with what those of a released version left.
 @Suite(.serialized) struct ReleasedDataTests {
-    static let releases = ["cce3636", "4a5ec97"]
+    static let releases = ["cce3636", "4a5ec97", "0712b7e"]
 
     private func with(
         _ release: String, _ body: (ArchiverStage, ReleasedFleet.Contents) async throws -> Void
@@ -41,6 +43,41 @@ import Testing
         #expect(try await stage.flotilla("counter", "get", "--cluster", hits).output == "\(contents.hits)\n")
         let queue = try await stage.flotilla("queue", "status", "--cluster", jobs)
         #expect(queue.output.hasPrefix("ready\t\(contents.jobs)\nheld\t0\n"), "\(queue.output)\(queue.error)")
+    }
+
+    /// Whether a tree has the keys and the history that it should.
+    private func expectTree(_ name: String, _ contents: ReleasedFleet.Contents, _ client: FlotillaClient) async throws {
+        for (revision, wanted) in zip([nil, 100, 200] as [Int64?], try #require(contents.tree)) {
+            var found: [[String: String]] = []
+            for try await item in try client.tree(name).list("/**", at: revision) {
+                var fields = [
+                    "key": Data(item.key.bytes).base64EncodedString(),
+                    "value": Data(item.value.readableBytesView).base64EncodedString(), "version": "\(item.version)",
+                    "create_revision": "\(item.createRevision)", "mod_revision": "\(item.revision)",
+                ]
+                if case .lease(let lease) = item.lifetime { fields["lease"] = "\(lease.id)" }
+                found.append(fields)
+            }
+            #expect(found == wanted, "\(name) at \(revision?.description ?? "its newest revision")")
+        }
+    }
+
+    @Test func `the tree and the locks of release 0.3 go on, also from its archive`() async throws {
+        try await with("0712b7e") { stage, contents in
+            for name in ["etcd", "locks"] {
+                let restored = try await stage.restore(
+                    "--from", name, "--to-index", "latest", "--cluster", "\(name)-back", "--members", "n1,n2,n3")
+                #expect(restored.status == 0, "\(restored.error)")
+            }
+            let client = try await stage.cluster.client()
+            for suffix in ["", "-back"] {
+                try await expectTree("etcd\(suffix)", contents, client)
+                #expect(try await client.tree("etcd\(suffix)").put("/new", "value") == 287)
+                let token = try await client.locks("locks\(suffix)").withLock("new") { $0.rawValue }
+                #expect(token > contents.token ?? .max)
+            }
+            await client.shutdown()
+        }
     }
 
     @Test(arguments: releases)

@@ -12,6 +12,10 @@ struct ReleasedFleet {
         var jobs: Int
         /// The flags that the nodes had.
         var args: [String]
+        /// The last token of the cluster `locks`.
+        var token: UInt64?
+        /// The keys of the cluster `etcd` in etcd's JSON: at the newest revision, and at the revisions 100 and 200.
+        var tree: [[[String: String]]]?
     }
 
     private let directory: URL

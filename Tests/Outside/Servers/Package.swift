@@ -52,5 +52,14 @@ let package = Package(
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "ServiceLifecycle", package: "swift-service-lifecycle"),
             ]),
+        // Written for release 0.3.
+        .executableTarget(name: "Warehouse", dependencies: [.product(name: "Flotilla", package: "flotilla")]),
+        .executableTarget(
+            name: "Library",
+            dependencies: [
+                .product(name: "FlotillaEmbedded", package: "flotilla"),
+                .product(name: "FlotillaFoundation", package: "flotilla"),
+                .product(name: "Logging", package: "swift-log"),
+            ]),
     ]
 )
