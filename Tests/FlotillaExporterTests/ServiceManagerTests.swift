@@ -62,6 +62,20 @@ import Testing
         #expect(listener.messages() == ["STATUS=Recovering", "READY=1\nSTATUS=Serving"])
     }
 
+    @Test func `a program is ready only when its last port listens`() async throws {
+        let listener = try Listener()
+        let readiness = Readiness(of: "etcd", under: manager(at: listener.name)) { logger.notice("\($0)") }
+        readiness.addListener()(["http://a", "http://b"])
+        let pagesListen = readiness.addListener()
+        let running = Task { try await readiness.run() }
+        running.cancel()
+        _ = await running.result
+        #expect(listener.messages().isEmpty && log.entries.isEmpty)
+        pagesListen([])
+        #expect(listener.messages() == ["READY=1\nSTATUS=Serving"])
+        #expect(log.entries.map(\.message) == ["ready etcd http://a http://b"])
+    }
+
     @Test func `a line feed in a status begins no other message`() throws {
         let listener = try Listener()
         manager(at: listener.name).tellStatus("data\r\nREADY=1")

@@ -28,7 +28,7 @@ import Testing
         try await stage.serve(asksForPassword: false) { port in
             let second = try WebService(
                 at: NodeAddress(host: "127.0.0.1", port: UInt16(port)), name: "second", security: nil,
-                logger: Logger(label: "web") { _ in SwiftLogNoOpLogHandler() }, addPages: { _ in })
+                logger: Logger(label: "web") { _ in SwiftLogNoOpLogHandler() }, onReady: { _ in }, addPages: { _ in })
             let error = await #expect(throws: (any Error).self) { try await second.run() }
             #expect(error.map { "\($0)" } == "can't listen on 127.0.0.1:\(port): Address already in use")
         }

@@ -6,9 +6,9 @@ public enum Limits {
     public static let nameBytes = 255
     /// The longest key of the key-value machine.
     public static let keyBytes = 4 << 10
-    /// The longest command or reply by default.
+    /// The longest command by default.
     public static let commandBytesDefault = 8 << 20
-    /// The longest command or reply that a setting may allow.
+    /// The longest reply, and the longest command that a setting may allow.
     public static let commandBytesMax = 16 << 20
     /// The longest frame, without the 4 bytes of its length field.
     public static let frameBytes = (16 << 20) + (64 << 10)

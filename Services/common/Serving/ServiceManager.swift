@@ -22,8 +22,8 @@ package struct ServiceManager: Service {
     /// Reports what the program is doing before it serves. `systemctl status` shows the text.
     package func tellStatus(_ text: String) { tell([], status: text) }
 
-    /// Reports that the program is ready. `systemctl start` waits for this.
-    package func tellReady() { tell(["READY=1"], status: "Serving") }
+    /// Reports that the program is ready. `systemctl start` waits for this. `Readiness` decides when.
+    func tellReady() { tell(["READY=1"], status: "Serving") }
 
     /// Waits until the group begins to shut down, and reports that.
     package func run() async throws {

@@ -22,7 +22,7 @@ package struct WebService: Service {
     ///   - addPages: adds everything but `/healthz`.
     package init(
         at address: NodeAddress, name: String, security: WebSecurity?, logger: Logger,
-        onReady: @escaping @Sendable (Int) -> Void = { _ in }, addPages: (Router<BasicRequestContext>) -> Void
+        onReady: @escaping @Sendable (Int) -> Void, addPages: (Router<BasicRequestContext>) -> Void
     ) throws {
         self.address = address
         let router = Router()

@@ -69,17 +69,16 @@ package struct EtcdCommand: AsyncParsableCommand {
                 certsDirectory: directory, accessFile: settings.accessFile, logger: logger)
         }
         let manager = ServiceManager(logger: logger)
-        let gateway = Gateway(settings, security: security, logger: logger) { urls in
-            // Whoever started the process waits for this line; it must not stay in a buffer.
-            print("ready etcd \(urls.joined(separator: " "))")
-            fflush(nil)
-            manager.tellReady()
-        }
-        let services: [(any Service)?] = [security, try await pages(of: gateway, source, logger), gateway]
+        let readiness = Readiness(of: "etcd", under: manager)
+        let gateway = Gateway(settings, security: security, logger: logger, onReady: readiness.addListener())
+        let web = try await pages(of: gateway, source, readiness, logger)
+        let services: [(any Service)?] = [security, web, gateway, readiness]
         try await ServiceProgram.group(of: services.compactMap { $0 }, under: manager, logger: logger).run()
     }
 
-    private func pages(of gateway: Gateway, _ source: ServiceSettings, _ logger: Logger) async throws -> WebService? {
+    private func pages(
+        of gateway: Gateway, _ source: ServiceSettings, _ readiness: Readiness, _ logger: Logger
+    ) async throws -> WebService? {
         let password = source.text("web-password-file", webPasswordFile)
         guard let address = try source.address("metrics-listen", metricsListen) else {
             if password != nil { throw ServiceSettingError("web-password-file", "it needs metrics-listen") }
@@ -87,8 +86,11 @@ package struct EtcdCommand: AsyncParsableCommand {
         }
         let security = try await WebSecurity.open(
             certsDirectory: source.text("certs-dir", certsDir), passwordFile: password, logger: logger)
-        return try WebService(at: address, name: "flotilla-etcd", security: security, logger: logger) { router in
-            router.get("/metrics") { request, _ in Response.metrics(of: gateway.tenants.all, for: request) }
-        }
+        let listens = readiness.addListener()
+        return try WebService(
+            at: address, name: "flotilla-etcd", security: security, logger: logger, onReady: { _ in listens([]) },
+            addPages: { router in
+                router.get("/metrics") { request, _ in Response.metrics(of: gateway.tenants.all, for: request) }
+            })
     }
 }

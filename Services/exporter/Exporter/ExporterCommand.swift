@@ -57,15 +57,12 @@ package struct ExporterCommand: AsyncParsableCommand {
             timeout: .milliseconds(Int64(seconds * 1_000)), logger: logger)
         let pages = ExporterPages(watcher: watcher, details: filter)
         let manager = ServiceManager(logger: logger)
+        let readiness = Readiness(of: "exporter", under: manager)
+        let listens = readiness.addListener()
         let web = try WebService(
             at: address, name: "flotilla-exporter", security: security, logger: logger,
-            onReady: { port in
-                // Whoever started the process waits for this line; it must not stay in a buffer.
-                print("ready exporter \(Self.page(at: address, port: port, isEncrypted: security != nil))")
-                fflush(nil)
-                manager.tellReady()
-            }, addPages: pages.add)
-        let group = ServiceProgram.group(of: [web], under: manager, logger: logger)
+            onReady: { listens([Self.page(at: address, port: $0, isEncrypted: security != nil)]) }, addPages: pages.add)
+        let group = ServiceProgram.group(of: [web, readiness], under: manager, logger: logger)
         do { try await group.run() } catch {
             await watcher.shutDown()
             throw error

@@ -66,7 +66,7 @@ package struct NodeCommand: AsyncParsableCommand {
     @Option(help: "default or o_sync: the old name of --wal-sync-method.") var walWriteStrategy: String?
     @Option(help: "Entries in memory; above it commands are refused (default 1073741824).")
     var memoryTableMaxBytes: String?
-    @Option(help: "Longest command or reply (default 8388608, at most 16777216).") var commandMaxBytes: String?
+    @Option(help: "Longest command (default 8388608, at most 16777216).") var commandMaxBytes: String?
     @Option(help: "Seconds without a sign of its client after which a session ends (default 60).")
     var sessionLeaseSeconds: String?
     @Option(help: "Client sessions that a cluster may have (default 10000).") var sessionsPerCluster: String?
@@ -149,17 +149,12 @@ package struct NodeCommand: AsyncParsableCommand {
 
     private func run(_ settings: NodeSettings, _ logger: Logger) async throws {
         FlotillaNode.raiseOpenFilesLimit()
-        let name = settings.node.name
         let manager = ServiceManager(logger: logger)
+        let readiness = Readiness(of: "\(settings.node.name)", under: manager)
+        let listens = readiness.addListener()
         let node = FlotillaNode(
-            configuration: settings.node, machines: .shipped, logger: logger,
-            onReady: { address in
-                // Whoever started the process waits for this line; it must not stay in a buffer.
-                print("ready \(name) \(address)")
-                fflush(nil)
-                manager.tellReady()
-            })
+            configuration: settings.node, machines: .shipped, logger: logger, onReady: { listens(["\($0)"]) })
         manager.tellStatus("Recovering from \(settings.node.dataDirectory)")
-        try await ServiceProgram.group(of: [node], under: manager, logger: logger).run()
+        try await ServiceProgram.group(of: [node, readiness], under: manager, logger: logger).run()
     }
 }

@@ -62,22 +62,20 @@ struct RunCommand: ControlCommand {
                     logger: logger))
         }
         let manager = ServiceManager(environment: context.environment, logger: logger)
-        let tellReady: @Sendable () -> Void = { [output = context.output, path = configuration.database] in
-            // Whoever started the process waits for this line.
-            output.line("ready archiver \(path)")
-            manager.tellReady()
+        let readiness = Readiness(of: "archiver \(configuration.database)", under: manager) {
+            [output = context.output] in output.line($0)
         }
         if let address {
+            let listens = readiness.addListener()
             let pages = ArchiverPages(database: archive, counters: counters, archivesLogs: configuration.archivesLogs)
             services.append(
                 try WebService(
                     at: address, name: "flotilla-archiver", security: security, logger: logger,
-                    onReady: { _ in tellReady() }, addPages: pages.add))
+                    onReady: { _ in listens([]) }, addPages: pages.add))
         } else {
             try await ServiceProgram.check(certsDirectory: configuration.certsDirectory)
-            tellReady()
         }
-        try await ServiceProgram.group(of: services, under: manager, logger: logger).run()
+        try await ServiceProgram.group(of: services + [readiness], under: manager, logger: logger).run()
     }
 
     private func configuration(_ settings: ServiceSettings) throws -> ArchiverConfiguration {
