@@ -87,6 +87,24 @@ import Testing
         }
     }
 
+    @Test(arguments: ["", "these nodes are silent"])
+    func `a client that may not read the roster asks a node whether a cluster may be hidden`(
+        obstacle: String
+    ) async throws {
+        try await withNodes(1, endpoints: 1) { bench in
+            _ = try await bench.client.nodes()
+            bench.nodes[0].follow { received in
+                switch received {
+                case .request(.fleet(.readRoster)): [.respond(.error(FlotillaError(.forbidden, "no")))]
+                case .request(.fleet(.findCluster)): [.respond(.fleet(.search(ClusterSearch(obstacle: obstacle))))]
+                default: []
+                }
+            }
+            let error = await bench.client.doubting(FlotillaError(.unknownCluster, "none"), about: bench.cluster.name)
+            #expect(error.code == (obstacle.isEmpty ? .unknownCluster : .unreachable))
+        }
+    }
+
     @Test func `the refusal to forget an empty node names its earlier disk`() async throws {
         try await withNodes(2, endpoints: 1) { bench in
             let empty = bench.nodes[1]

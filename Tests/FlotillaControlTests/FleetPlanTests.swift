@@ -67,10 +67,12 @@ import Testing
 
     private func survivor(
         _ node: String, _ state: String = "preCandidate", term: UInt64, index: UInt64
-    ) throws
-        -> NodeOverview.Server
-    {
-        try server("c", on: node, state, ["last_term": term, "last_index": index, "voters": 5])
+    ) throws -> Survivor {
+        let server = try server("c", on: node, state)
+        return Survivor(
+            id: server.id, uid: server.uid, cluster: ClusterID(high: 1, low: 1), state: state,
+            leader: state == "leader" ? server.id : nil, members: [], voters: 5, isVoter: true, end: (term, index),
+            committed: 0)
     }
 
     @Test func `the survivor with the later term is the better one, though its log is shorter`() throws {

@@ -35,17 +35,22 @@ extension FlotillaClient {
     /// Turns `unknownCluster` into `unreachable` if the cluster may be on nodes that are silent.
     package func doubting(_ error: FlotillaError, about name: ClusterName) async -> FlotillaError {
         guard error.code == .unknownCluster else { return error }
-        var isHidden = true
-        do {
-            let roster = try await roster(deadline(nil))
-            isHidden = try await onLoop { core, complete in
-                complete(.success(core.mayBeOnSilentNodes(core.cluster(name), roster: roster)))
-            }
-        } catch {
-            // Without the roster, nobody knows which disks are silent.
-        }
-        guard isHidden else { return error }
+        // Without an answer, nobody knows which disks are silent.
+        guard (try? await mayBeOnSilentNodes(name)) ?? true else { return error }
         return FlotillaError(.unreachable, "nobody knows whether there is such a cluster: \(error.message)")
+    }
+
+    private func mayBeOnSilentNodes(_ name: ClusterName) async throws -> Bool {
+        let deadline = deadline(nil)
+        var known: Roster?
+        do { known = try await roster(deadline) } catch let error as FlotillaError where error.code == .forbidden {
+            // The roster needs the right to all clusters. A search does not, and the node consults its roster for it.
+            let answer = try await askAnyNode(.findCluster(name, size: 3), deadline)
+            guard case .search(let search)? = answer, search.obstacle.isEmpty else { return true }
+        }
+        return try await onLoop { [known] core, complete in
+            complete(.success(core.mayBeOnSilentNodes(core.cluster(name), roster: known)))
+        }
     }
 
     /// Throws `unknownCluster` if no node that can be reached hosts a member. Endpoints that can't be reached get half

@@ -46,16 +46,7 @@ struct ShrinkCommand: ControlCommand {
     private func survivors(_ server: ServerID, _ client: FlotillaClient) async throws -> Survivors {
         let end = ContinuousClock.now + Self.stepDownTime
         while true {
-            let state = try await client.fleetState()
-            _ = try state.answer(of: server.node)
-            let clusters = state.clusters.filter {
-                $0.servers[server.node]?.id == server && $0.id == global.id ?? $0.id
-            }
-            guard let cluster = clusters.first(where: { $0.servers[server.node]?.state != "lost" }) ?? clusters.first,
-                let chosen = cluster.servers[server.node]
-            else { throw FlotillaError(.unknownServer, "node \(server.node) has no running server \(server)") }
-            var survivors = Survivors(chosen: chosen, among: Array(cluster.servers.values))
-            survivors.silent = cluster.members.filter { state.overview(of: $0.node) == nil }
+            let survivors = try await Survivors(choosing: server, of: global.id, client)
             guard survivors.leader != nil, !survivors.areMajority, .now < end else { return survivors }
             // Pause before asking again.
             try await Task.sleep(for: .milliseconds(100))
@@ -65,9 +56,9 @@ struct ShrinkCommand: ControlCommand {
     /// Throws if another survivor was shrunk at the same time. Each command checks after its own shrink, so of two
     /// concurrent commands at least one sees the other.
     private func checkIsAlone(_ survivors: Survivors, _ client: FlotillaClient) async throws {
-        for other in survivors.others where other["voters"] != 1 {
-            let now = try await client.overview(of: other.id.node).servers.first { $0.uid == other.uid }
-            guard let now, now["voters"] == 1, now.state != "removed" else { continue }
+        for other in survivors.others where other.voters != 1 {
+            let now = try await client.survivors(named: other.id).first { $0.uid == other.uid }
+            guard let now, now.voters == 1, now.isVoter else { continue }
             throw ControlFailure(
                 ControlFailure.unknown,
                 "\(now.id) was shrunk at the same time, and both take commands. Delete one at once (flotilla server delete)"
@@ -81,8 +72,8 @@ struct ShrinkCommand: ControlCommand {
         context.output.line(Self.warning)
         context.output.line(
             "\(found.id) is \(found.state), led by \(found.leader?.description ?? "nobody"); its log ends at "
-                + "\(found["last_index"] ?? 0), in term \(found["last_term"] ?? 0), and \(found["commit_index"] ?? 0) is known to "
-                + "be committed. It would be the only one of \(found["members"] ?? 0) members.")
+                + "\(found.end.index), in term \(found.end.term), and \(found.committed) is known to "
+                + "be committed. It would be the only one of \(found.members.count) members.")
         if !survivors.silent.isEmpty {
             let list = survivors.silent.map(\.description).joined(separator: ", ")
             context.output.line("These members do not answer, and may have more: \(list).")
@@ -92,51 +83,5 @@ struct ShrinkCommand: ControlCommand {
         } else {
             context.output.line("No survivor that answers has more. Nothing was done: add --yes to do it.")
         }
-    }
-}
-
-/// The servers of a cluster that answer, and the one that is to be its only member.
-struct Survivors {
-    let chosen: NodeOverview.Server
-    /// The members whose nodes do not answer.
-    var silent: [ServerID] = []
-    /// The servers whose logs are known, in order of their names.
-    private let all: [NodeOverview.Server]
-
-    init(chosen: NodeOverview.Server, among servers: [NodeOverview.Server]) {
-        self.chosen = chosen
-        all = servers.filter { $0.state != "lost" }.sorted { $0.id < $1.id }
-    }
-
-    var others: [NodeOverview.Server] { all.filter { $0.uid != chosen.uid } }
-
-    var leader: NodeOverview.Server? { all.first { $0.state == "leader" } }
-
-    /// The server with the latest log: by the term of its last entry first. A deposed leader may have the longest log, and
-    /// yet lack acknowledged entries.
-    private var best: NodeOverview.Server { all.reduce(chosen) { Self.end(of: $0) < Self.end(of: $1) ? $1 : $0 } }
-
-    private static func end(of server: NodeOverview.Server) -> (UInt64, UInt64) {
-        (server["last_term"] ?? 0, server["last_index"] ?? 0)
-    }
-
-    /// Whether enough voters answer to elect a leader, once those that are stopped are started.
-    var areMajority: Bool {
-        let voters = all.count { !["removed", "nonVoter", "promotable"].contains($0.state) }
-        return 2 * UInt64(voters) > best["voters"] ?? .max
-    }
-
-    /// Why the cluster should not be shrunk to the chosen server; `nil` if nothing speaks against it.
-    var objection: String? {
-        // The same command may be repeated.
-        if chosen["voters"] == 1, chosen.state == "leader" { return nil }
-        if let leader { return "\(leader.id) leads the cluster" }
-        if areMajority, best["voters"] ?? 0 > 1 {
-            return "a majority answers, and can elect a leader: "
-                + all.map { "\($0.id) (\($0.state))" }.joined(separator: ", ")
-        }
-        guard best.uid != chosen.uid else { return nil }
-        let (term, index) = Self.end(of: best)
-        return "\(best.id) has the later log, with its last entry \(index) in term \(term): shrink to that one"
     }
 }

@@ -1,0 +1,69 @@
+import FlotillaClient
+import FlotillaWire
+
+/// The servers of a cluster that answer, and the one that is to be its only member.
+struct Survivors {
+    let chosen: Survivor
+    /// The servers whose logs are known, in order of their names.
+    private let all: [Survivor]
+    private let answered: Set<NodeName>
+
+    /// - Parameter answered: the nodes that have said which servers they have.
+    init(chosen: Survivor, among servers: [Survivor], answered: Set<NodeName> = []) {
+        self.chosen = chosen
+        self.answered = answered
+        all = servers.filter { $0.cluster == chosen.cluster && !$0.isLost }.sorted { $0.id < $1.id }
+    }
+
+    var others: [Survivor] { all.filter { $0.uid != chosen.uid } }
+
+    var leader: Survivor? { all.first(where: \.isLeader) }
+
+    /// The members whose nodes do not answer.
+    var silent: [ServerID] { best.members.filter { !answered.contains($0.node) } }
+
+    /// The server with the latest log: by the term of its last entry first. A deposed leader may have the longest log, and
+    /// yet lack acknowledged entries.
+    private var best: Survivor { all.reduce(chosen) { $0.end < $1.end ? $1 : $0 } }
+
+    /// Whether enough voters answer to elect a leader, once those that are stopped are started.
+    var areMajority: Bool { 2 * all.count(where: \.isVoter) > best.voters }
+
+    /// Why the cluster should not be shrunk to the chosen server; `nil` if nothing speaks against it.
+    var objection: String? {
+        // The same command may be repeated.
+        if chosen.voters == 1, chosen.isLeader { return nil }
+        if let leader { return "\(leader.id) leads the cluster" }
+        if areMajority, best.voters > 1 {
+            return "a majority answers, and can elect a leader: "
+                + all.map { "\($0.id) (\($0.state))" }.joined(separator: ", ")
+        }
+        guard best.uid != chosen.uid else { return nil }
+        let (term, index) = best.end
+        return "\(best.id) has the later log, with its last entry \(index) in term \(term): shrink to that one"
+    }
+}
+
+extension Survivors {
+    /// Asks all nodes for their servers of the chosen server's cluster.
+    ///
+    /// - Parameter cluster: chooses among clusters of the same name.
+    /// - Throws: `FlotillaError` if the chosen server's node does not answer, or if any node refuses the client.
+    init(choosing server: ServerID, of cluster: ClusterID?, _ client: FlotillaClient) async throws {
+        let nodes = Set(try await client.nodes().map(\.name)).union([server.node]).sorted()
+        let answers = try await inParallel(nodes) { node -> (node: NodeName, servers: [Survivor])? in
+            do {
+                return (node, try await client.survivors(named: ServerID(name: server.name, node: node)))
+            } catch let error as FlotillaError where error.code != .forbidden {
+                guard node == server.node else { return nil }
+                throw FlotillaError(.unreachable, error.message)
+            }
+        }.compactMap { $0 }
+        let servers = answers.flatMap(\.servers)
+        let named = servers.filter { $0.id == server && $0.cluster == cluster ?? $0.cluster }
+        guard let chosen = named.first(where: { !$0.isLost }) ?? named.first else {
+            throw FlotillaError(.unknownServer, "node \(server.node) has no running server \(server)")
+        }
+        self.init(chosen: chosen, among: servers, answered: Set(answers.map(\.node)))
+    }
+}
