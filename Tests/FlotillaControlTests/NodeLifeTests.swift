@@ -152,6 +152,17 @@ import Testing
         }
     }
 
+    @Test func `a dry run prints its plan as JSON`() async throws {
+        try await PretendedFleet.with(3, ["a": [1, 2], "b": [1]]) { fleet in
+            let members = await fleet.run("node", "decommission", "n2", "--dry-run", "--output", "json")
+            let move = #"{"cluster":"a","from":"n2","to":"n3"}"#
+            #expect(members.output == #"{"failed":[],"moved":[],"wouldLead":[],"wouldMove":[\#(move)]}\#n"#)
+            let leaders = await fleet.run("rebalance", "--leaders-only", "--dry-run", "--output", "json")
+            let lead = #"{"cluster":"a","from":"n1","to":"n2"}"#
+            #expect(leaders.output == #"{"failed":[],"moved":[],"wouldLead":[\#(lead)],"wouldMove":[]}\#n"#)
+        }
+    }
+
     @Test func `a node that is down is never said to have no members`() async throws {
         try await PretendedFleet.with(4, ["kv": [1, 2, 3]]) { fleet in
             await fleet.stop(3)

@@ -55,6 +55,28 @@ struct MemberMoves {
     /// Ends a command: prints the JSON, and throws if something could not be moved.
     func report(_ context: ControlContext, _ output: OutputFormat) throws {
         if output == .json { try context.json(MovesView(self)) }
+        try check()
+    }
+
+    /// Ends a dry run: prints the planned moves, and throws if some member has nowhere to go.
+    func report(
+        planned: [MemberMove], leaders: [LeaderPlan.Move] = [], _ context: ControlContext, _ output: OutputFormat
+    ) throws {
+        if output == .json {
+            var view = MovesView(self)
+            view.wouldMove = planned.map { MovesView.Move($0.cluster, from: $0.from, to: $0.to) }
+            view.wouldLead = leaders.map { MovesView.Move($0.cluster, from: $0.from, to: $0.to) }
+            try context.json(view)
+        } else {
+            for move in planned { context.output.line("would move \(move)") }
+            for move in leaders {
+                context.output.line("would have \(move.to) lead \(move.cluster) instead of \(move.from)")
+            }
+        }
+        try check()
+    }
+
+    private func check() throws {
         guard !failures.isEmpty else { return }
         let list = failures.map { "\($0.cluster): \($0.reason)" }.joined(separator: "; ")
         throw ControlFailure(
@@ -69,6 +91,12 @@ struct MovesView: Encodable {
         var cluster: String
         var from: String
         var to: String
+
+        init(_ cluster: ClusterName, from: NodeName, to: NodeName) {
+            self.cluster = cluster.description
+            self.from = from.description
+            self.to = to.description
+        }
     }
 
     struct Failure: Encodable {
@@ -78,11 +106,12 @@ struct MovesView: Encodable {
 
     var moved: [Move]
     var failed: [Failure]
+    /// The members and the leaders that a dry run has planned to move.
+    var wouldMove: [Move]?
+    var wouldLead: [Move]?
 
     init(_ moves: MemberMoves) {
-        moved = moves.done.map {
-            Move(cluster: $0.cluster.description, from: $0.from.description, to: $0.to.description)
-        }
+        moved = moves.done.map { Move($0.cluster, from: $0.from, to: $0.to) }
         failed = moves.failures.map { Failure(cluster: $0.cluster.description, reason: $0.reason) }
     }
 }

@@ -107,17 +107,11 @@ extension NodeCommand {
         }
 
         private func show(_ planned: [MemberMove], _ context: ControlContext) throws {
-            var moves = MemberMoves()
-            for move in planned {
-                if move.to != move.from {
-                    context.output.line("would move \(move)")
-                } else {
-                    moves.failures.append(
-                        MemberMoves.Failure(
-                            cluster: move.cluster, reason: MemberMover.noFreeNode(move.cluster, move.from)))
-                }
+            let failures = planned.filter { $0.to == $0.from }.map {
+                MemberMoves.Failure(cluster: $0.cluster, reason: MemberMover.noFreeNode($0.cluster, $0.from))
             }
-            if !moves.failures.isEmpty { try moves.report(context, global.output) }
+            try MemberMoves(failures: failures).report(
+                planned: planned.filter { $0.to != $0.from }, context, global.output)
         }
 
         // MARK: The result

@@ -41,10 +41,7 @@ struct RebalanceCommand: ControlCommand {
                 context.errors.line("flotilla: \(cluster) keeps its members: \(reason)")
             }
             if dryRun {
-                for move in planned { context.output.line("would move \(move)") }
-                for move in LeaderPlan(evenlyIn: state).moves {
-                    context.output.line("would have \(move.to) lead \(move.cluster) instead of \(move.from)")
-                }
+                try members.report(planned: planned, leaders: LeaderPlan(evenlyIn: state).moves, context, global.output)
                 return (members, LeaderTransfers())
             }
             if !planned.isEmpty {
