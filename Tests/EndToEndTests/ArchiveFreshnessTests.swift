@@ -63,6 +63,7 @@ import Testing
             #expect(snapshot["index"] as? Int ?? 0 >= index)
             let end = "through entry \(snapshot["index"] ?? "") of kv, written at \(snapshot["time"] ?? "")\n"
             #expect(restored.output.hasSuffix(end), "\(restored.output)\(restored.error)")
+            #expect(restored.output.ranges(of: "through entry").count == 1, "\(restored.output)")
             #expect(try await stage.flotilla("get", "balance", "--cluster", "back").output == "old\n")
         }
     }

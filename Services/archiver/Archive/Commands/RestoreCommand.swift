@@ -130,8 +130,9 @@ struct RestoreCommand: ControlCommand {
             try context.json(
                 View(cluster: cluster, members: names, snapshot: snapshot, index: last.index.rawValue, time: time))
         case .text:
+            let origin = snapshot.map { "snapshot \($0)" } ?? source.label
             context.output.line(
-                "restored \(cluster) from \(source.label), through entry \(last.index) of \(source.name), written at \(time)"
+                "restored \(cluster) from \(origin), through entry \(last.index) of \(source.name), written at \(time)"
             )
         }
     }
