@@ -14,9 +14,9 @@ struct ArchiverStage {
 
     /// Starts nodes with a cluster kv that has a member on each.
     static func with(
-        _ count: Int, flags: [String] = [], _ body: (ArchiverStage) async throws -> Void
+        _ count: Int, flags: [String] = [], smallDisks: [Int] = [], _ body: (ArchiverStage) async throws -> Void
     ) async throws {
-        try await LocalCluster.with(count, flags: flags) { cluster in
+        try await LocalCluster.with(count, flags: flags, smallDisks: smallDisks) { cluster in
             try await ProgramProcess.Group.with(in: cluster.directory) { programs in
                 let stage = ArchiverStage(cluster: cluster, programs: programs)
                 let members = (1...count).map { "n\($0)" }.joined(separator: ",")

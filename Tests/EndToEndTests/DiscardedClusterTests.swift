@@ -4,13 +4,16 @@ import Testing
 /// Clusters that were deleted by mistake.
 @Suite struct DiscardedClusterTests {
     /// One has a snapshot and segments, the other only a log that is in memory.
-    @Test func `a deleted cluster comes back with all that it had`() async throws {
+    ///
+    /// A node keeps deleted servers only while a fifth of its disk is free, so this one has a file system of its own.
+    @Test(.enabled(if: SmallDisk.isPossible, "no file system can be mounted here"))
+    func `a deleted cluster comes back with all that it had`() async throws {
         try await ArchiverStage.with(
             1,
             flags: [
                 "--command-max-bytes", "65536", "--wal-max-size-bytes", "1048576", "--snapshot-interval-bytes", "65536",
                 "--log-tail-entries", "1",
-            ]
+            ], smallDisks: [128]
         ) { stage in
             _ = try await stage.write(1...6_000)
             #expect(try await stage.flotilla("cluster", "start", "small", "--members", "n1").status == 0)
@@ -22,7 +25,7 @@ import Testing
                 let deleted = try await stage.flotilla("cluster", "delete", cluster)
                 #expect(deleted.status == 0, "\(deleted.error)")
             }
-            let data = stage.cluster.dataDirectory(1).path(percentEncoded: false)
+            let data = stage.cluster.smallDisks[0].path("")
             let places = try await eventually("both are kept") { () -> [String]? in
                 let listed = try await run("flotilla-archiver", ["discarded", data])
                 let lines = listed.output.split(separator: "\n").filter {

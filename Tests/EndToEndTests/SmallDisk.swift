@@ -48,7 +48,8 @@ final class SmallDisk: Sendable {
         ["nsenter", "-t", "\(holder.processIdentifier)", "-m"] + (Self.isRoot ? [] : ["-U", "--preserve-credentials"])
     }
 
-    private func path(_ name: String) -> String {
+    /// Where other processes find a file of the file system.
+    func path(_ name: String) -> String {
         "/proc/\(holder.processIdentifier)/root\(directory.path())/\(name)"
     }
 
