@@ -4,17 +4,19 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-trees \
 	benchmarks simulate simulate-coverage mutants chaos soak compose-test programs package install clean \
-	test-sources test-build test-suites test-worlds test-pieces test-outside test-etcd etcd-clients etcd-messages
+	check api-check docs fleet etcd-clients etcd-messages test-sources test-build test-units test-clocked test-end-to-end \
+	test-deployment test-soak test-etcd test-worlds test-pieces test-outside
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
 	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/ThreeNodes
 SEEDS ?= 1..10000
+WORLDS ?= 300
 # Where `make install` puts things; DESTDIR stands for the root of the system.
 PREFIX ?= /usr/local
 export PREFIX DESTDIR
 # Debian's names of what the archiver is linked to, and of what the tests run beside that.
 LIBRARIES := libsqlite3-dev zlib1g-dev
-TOOLS := curl docker-compose etcd-client etcd-server openssl prometheus python3 python3-yaml xz-utils
+TOOLS := curl docker-compose etcd-client etcd-server iproute2 openssl prometheus python3 python3-yaml xz-utils
 LINTERS := python3 python3-venv shellcheck
 # What benchmarks compare with, and what drives it.
 PEERS := etcd-server nghttp2-client
@@ -23,22 +25,22 @@ CLOCKED := FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaContro
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
 # How the package in Benchmarks is built.
 PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
-# Builds the programs of a fleet and nothing else, for a first start.
-FLEET := FLOTILLA_TARGETS=FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand \
-	ops/compilers/swift-build
-# Makes two targets at a time.
-BESIDE = $(MAKE) --no-print-directory --jobs=2
+# The programs of a fleet, without the gateway.
+FLEET := FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand
+EXAMPLES := Bank,BankNode,Discovery,Jobs,LockWorker,SeatsNode,ShopServer
+# The suites that wait for clocks run one after the other, so that they don't take each other's processors.
+SUITES := test-units+test-clocked+test-end-to-end+test-deployment+test-soak+test-etcd
 # These builds include flotilla-etcd, as those of the tests do.
-build programs bench-peers benchmarks test-debug etcd-clients: export FLOTILLA_WITH_ETCD := 1
+build programs test-debug: export FLOTILLA_WITH_ETCD := 1
 # Runs modules of Tests/Etcd.
 ETCD_TESTS := PYTHONPATH=Tests/Etcd python3 -B -m unittest --verbose
 
 help: ## lists the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
 
-build: ## builds everything for use
+build: ## builds the services, the command line and the examples in .build/release
 	ops/need-packages $(LIBRARIES)
-	swift build -c release
+	FLOTILLA_TARGETS=$(FLEET),FlotillaEtcdCommand,$(EXAMPLES) swift build -c release
 
 lint: ## checks the style of sources and scripts; changes nothing
 	ops/need-packages $(LINTERS)
@@ -48,6 +50,17 @@ lint: ## checks the style of sources and scripts; changes nothing
 format: ## brings the sources into style
 	swift format format --in-place --recursive --parallel $(SOURCES)
 
+check: ## the quick part of `test`: lint, unit tests and 50 simulated worlds
+	ops/need-packages $(LIBRARIES) $(LINTERS)
+	WORLDS=50 Tests/scripts/run-parts 'lint test-build' 'test-units test-worlds'
+
+api-check: ## fails if the public API has lost or changed something since the last release
+	ops/need-packages python3
+	Tests/scripts/api-check
+
+docs: ## builds the API reference in .build/docs, and fails on a broken link
+	Tests/scripts/build-docs
+
 ifdef FILTER
 test:
 	ops/need-packages $(LIBRARIES) $(TOOLS)
@@ -55,8 +68,7 @@ test:
 else
 test: ## builds and tests everything, as a change must before it lands (FILTER=KernelTests: one part)
 	ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS) valgrind
-	$(BESIDE) test-sources test-build
-	$(BESIDE) --output-sync=recurse test-suites test-outside test-pieces test-worlds
+	Tests/scripts/run-parts 'test-sources test-build' '$(SUITES) test-outside test-pieces test-worlds'
 endif
 
 # The parts of `test`. Those with `nice` take the processor time that tests leave while they wait for clocks. The
@@ -64,28 +76,40 @@ endif
 test-sources: lint
 	Tests/scripts/check
 	Tests/scripts/check-darwin
+	Tests/scripts/make-test
 
 test-build:
 	Tests/scripts/build-tests
 
-test-suites:
+# A part that is made by itself builds first. `test` and `check` have done that already.
+ifeq ($(MAKELEVEL),0)
+$(subst +, ,$(SUITES)) test-worlds test-outside: test-build
+endif
+
+test-units:
 	Tests/scripts/run-tests --skip EndToEndTests $(CLOCKED:%=--skip %)
 	# These compute for seconds on a thread that the clients of other tests would wait for.
 	Tests/scripts/run-tests --filter EndToEndTests.SimulatorTests
+
+test-clocked:
 	Tests/scripts/run-clocked-tests $(CLOCKED)
+
+test-end-to-end:
 	# Most of these start a fleet. Five for each processor keep it busy, and more make the nodes miss their deadlines.
 	SWT_EXPERIMENTAL_MAXIMUM_PARALLELIZATION_WIDTH=$$((5 * $$(getconf _NPROCESSORS_ONLN))) \
 		Tests/scripts/run-tests --filter EndToEndTests --skip SimulatorTests --skip DeploymentTests --skip SoakTests
-	# Each of these starts a dozen processes, which compete for the processors with tests that wait for clocks.
+
+test-deployment:
 	Tests/scripts/run-tests --filter DeploymentTests
+
+test-soak:
 	Tests/scripts/run-tests --filter SoakTests
-	$(MAKE) --no-print-directory test-etcd
 
 test-etcd:
 	FLOTILLA_BIN=.build/tested/release $(ETCD_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults
 
 test-worlds:
-	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..300
+	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..$(WORLDS)
 
 test-pieces:
 	nice -n 19 $(MAKE) bench-check
@@ -112,9 +136,14 @@ simulate-coverage: ## lists the lines that guard data and that no simulated worl
 	ops/need-packages $(LIBRARIES) python3
 	Tests/scripts/simulate-coverage $(if $(filter file,$(origin SEEDS)),1..2000,$(SEEDS))
 
-demo: ## three nodes, real data, a killed leader, nothing lost, and restored from the archive
-	ops/need-packages $(LIBRARIES) unicode-data curl
-	$(FLEET)
+fleet: # a quick build for a first start, unless FLOTILLA_BIN names a folder that has the programs
+ifndef FLOTILLA_BIN
+	ops/need-packages $(LIBRARIES)
+	FLOTILLA_TARGETS=$(FLEET) ops/compilers/swift-build
+endif
+
+demo: fleet ## three nodes, real data, a killed leader, nothing lost (FLOTILLA_BIN=/usr/bin: compiles nothing)
+	ops/need-packages $(if $(FLOTILLA_DEMO_FILE),,unicode-data) curl
 	ops/demo
 
 shop: ## the example shop as three local processes, on http://127.0.0.1:8081 to 8083; Ctrl-C stops them
@@ -122,19 +151,15 @@ shop: ## the example shop as three local processes, on http://127.0.0.1:8081 to 
 	ops/compilers/swift-build --product ShopServer
 	Examples/shop/run
 
-cluster: ## three local nodes, archiver and exporter in the foreground; Ctrl-C stops them
-	ops/need-packages $(LIBRARIES)
-	$(FLEET)
+cluster: fleet ## three local nodes, archiver and exporter in the foreground; Ctrl-C stops them
 	ops/local-cluster
 
-bench: ## measures fresh three-node fleets on this machine (FLAGS="--quick", FLAGS="put/64 failover")
-	ops/need-packages $(LIBRARIES) python3
-	swift build -c release
+bench: build ## measures fresh three-node fleets on this machine (FLAGS="--quick", FLAGS="put/64 failover")
+	ops/need-packages python3
 	Benchmarks/scripts/bench $(FLAGS)
 
-bench-peers: ## the same load on etcd or Ra and on Flotilla in turns, and the ratios (FLAGS="put/64 'ra-*'")
-	ops/need-packages $(LIBRARIES) python3 $(PEERS)
-	swift build -c release
+bench-peers: build ## the same load on etcd or Ra and on Flotilla in turns, and the ratios (FLAGS="put/64 'ra-*'")
+	ops/need-packages python3 $(PEERS)
 	Benchmarks/scripts/bench-peers $(FLAGS)
 
 bench-check: ## fails when a piece on a command's way takes more instructions, allocations or cache misses than the thresholds say
@@ -168,9 +193,8 @@ bench-trees: ## measures the machine `tree`: puts beside `kv`, watches, memory a
 	swift build -c release $(PIECES) --product trees
 	ulimit -n 8192 && .build/pieces/release/trees
 
-benchmarks: ## measures everything that docs/benchmarks shows, and keeps it there; takes over an hour
-	ops/need-packages $(LIBRARIES) python3 $(PEERS)
-	swift build -c release
+benchmarks: build ## measures everything that docs/benchmarks shows, and keeps it there; takes over an hour
+	ops/need-packages python3 $(PEERS)
 	# A row that fails is said in the table, and keeps nobody from the comparison.
 	status=0; Benchmarks/scripts/bench '*' --runs 3 --save system || status=$$?; Benchmarks/scripts/bench-peers --save peers; exit $$status
 
@@ -192,7 +216,7 @@ etcd-clients: ## Kubernetes, Patroni and other clients of etcd under faults, for
 	[ -x "$${KUBERNETES_BIN:-.build/kubernetes/bin}/kube-apiserver" ] || \
 		micromamba create -y -p $(CURDIR)/.build/kubernetes -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 || \
 		{ echo "install micromamba, or set KUBERNETES_BIN to a folder with kube-apiserver and kubectl 1.34" >&2; exit 1; }
-	[ -n "$${FLOTILLA_BIN:-}" ] || swift build -c release
+	[ -n "$${FLOTILLA_BIN:-}" ] || $(MAKE) --no-print-directory build
 	FLOTILLA_TEST_REQUESTS=100000 FLOTILLA_TEST_FAULTS=60 \
 		$(ETCD_TESTS) test_comparison test_faults test_etcdctl_load test_kubernetes test_python_clients test_patroni
 
