@@ -3,7 +3,7 @@
 #   docker build -f ops/docker/Dockerfile -t flotilla .
 #
 # prebuilt.Dockerfile makes the same image of binaries that were compiled outside.
-ARG BUILD_IMAGE=swift:6.2-bookworm
+ARG BUILD_IMAGE=swift:6.3.1-bookworm
 ARG RUNTIME_IMAGE=debian:bookworm-slim
 
 # Everything of the final image but the binaries. The packages are fetched only where the runtime image lacks them.

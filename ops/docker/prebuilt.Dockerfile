@@ -1,4 +1,4 @@
-# The image of Flotilla from binaries compiled outside, with Swift's libraries linked in. DIR holds the four in bin/.
+# The image of Flotilla from binaries compiled outside, with Swift's libraries linked in. DIR holds the five programs in bin/.
 #
 #   docker build -f ops/docker/Dockerfile -t flotilla-runtime --target runtime .
 #   docker build -f ops/docker/prebuilt.Dockerfile -t flotilla DIR
