@@ -57,6 +57,16 @@ struct StalledDiskTests {
         #expect(fleet[2].role == .follower)
     }
 
+    @Test func `holds the first election of its cluster soon after the disk works again`() {
+        let fleet = Fleet(3)
+        fleet.step(1, .unfitToLead(true))
+        fleet.step(1, .triggerElection)
+        fleet.step(1, .unfitToLead(false))
+        fleet.advance(by: .seconds(1))
+        fleet.settle()
+        #expect(fleet.leaders == [1])
+    }
+
     @Test func `hands over what is durable on the others only, without its own disk`() {
         let fleet = elected()
         fleet.heldDisks = [1]

@@ -15,9 +15,12 @@ extension RaftServer {
 
     /// Campaigns at an operator's request. Does nothing on a leader, on a server that campaigns already, and on one
     /// that may not.
+    ///
+    /// A server without a leader that is unfit now tries again after the usual delay. Its timer may be the much longer
+    /// one of a new cluster.
     mutating func triggerElection(now: Instant, actions: inout Actions) {
-        guard role == .follower, canCampaign, !isUnfitToLead else { return }
-        becomePreCandidate(now: now, actions: &actions)
+        guard role == .follower, canCampaign, !isUnfitToLead || leader == nil else { return }
+        electionTimeout(now: now, actions: &actions)
     }
 
     /// A server whose disk hangs or can't be read requests no votes: it could not win the term that it raises, or would
