@@ -66,12 +66,13 @@ import Testing
     // MARK: Survivors
 
     private func survivor(
-        _ node: String, _ state: String = "preCandidate", term: UInt64, index: UInt64
+        _ node: String, _ state: String = "preCandidate", term: UInt64, index: UInt64, members: [Int] = [1, 2, 3, 4, 5]
     ) throws -> Survivor {
         let server = try server("c", on: node, state)
         return Survivor(
             id: server.id, uid: server.uid, cluster: ClusterID(high: 1, low: 1), state: state,
-            leader: state == "leader" ? server.id : nil, members: [], voters: 5, isVoter: true, end: (term, index),
+            leader: state == "leader" ? server.id : nil, members: try members.map { try ServerID("c@n\($0)") },
+            voters: members.count, isVoter: true, end: (term, index),
             committed: 0)
     }
 
@@ -80,6 +81,14 @@ import Testing
         #expect(
             Survivors(chosen: deposed, among: [deposed, later]).objection?.hasPrefix("c@n2 has the later log") == true)
         #expect(Survivors(chosen: later, among: [deposed, later]).objection == nil)
+    }
+
+    @Test func `a server that has missed its removal makes no majority`() throws {
+        let removed = try survivor("n1", term: 1, index: 5, members: [1, 2, 3])
+        let member = try survivor("n4", term: 2, index: 9, members: [2, 3, 4])
+        #expect(Survivors(chosen: member, among: [removed, member]).objection == nil)
+        #expect(
+            Survivors(chosen: removed, among: [removed, member]).objection?.hasPrefix("c@n4 has the later") == true)
     }
 
     @Test func `a cluster that can go on is not shrunk`() throws {

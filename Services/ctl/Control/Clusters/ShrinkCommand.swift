@@ -81,7 +81,8 @@ struct ShrinkCommand: ControlCommand {
         if let objection = survivors.objection {
             context.output.line("Nothing was done, and --yes would be refused: \(objection).")
         } else {
-            context.output.line("No survivor that answers has more. Nothing was done: add --yes to do it.")
+            let first = found.state == "stopped" ? "start the server, and " : ""
+            context.output.line("No survivor that answers has more. Nothing was done: \(first)add --yes to do it.")
         }
     }
 }

@@ -26,8 +26,9 @@ struct Survivors {
     /// yet lack acknowledged entries.
     private var best: Survivor { all.reduce(chosen) { $0.end < $1.end ? $1 : $0 } }
 
-    /// Whether enough voters answer to elect a leader, once those that are stopped are started.
-    var areMajority: Bool { 2 * all.count(where: \.isVoter) > best.voters }
+    /// Whether enough voters answer to elect a leader, once those that are stopped are started. A server may not know
+    /// that it was removed, so the latest log says who is a member.
+    var areMajority: Bool { 2 * all.count { $0.isVoter && best.members.contains($0.id) } > best.voters }
 
     /// Why the cluster should not be shrunk to the chosen server; `nil` if nothing speaks against it.
     var objection: String? {
@@ -56,7 +57,7 @@ extension Survivors {
                 return (node, try await client.survivors(named: ServerID(name: server.name, node: node)))
             } catch let error as FlotillaError where error.code != .forbidden {
                 guard node == server.node else { return nil }
-                throw FlotillaError(.unreachable, error.message)
+                throw FlotillaError(.unreachable, "node \(node): \(error.message)")
             }
         }.compactMap { $0 }
         let servers = answers.flatMap(\.servers)
