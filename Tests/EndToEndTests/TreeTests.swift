@@ -28,6 +28,25 @@ import Testing
         }
     }
 
+    @Test func `the runbook's way to a larger tree keeps no expiring key, and fails old watches`() async throws {
+        let page = try String(contentsOf: Binaries.repository.appending(path: "docs/runbook.md"), encoding: .utf8)
+        let recipe = try #require(page.firstMatch(of: /(?s)## A larger tree.*?```sh(.*?)```/)).1
+        try await LocalCluster.with(3) { fleet in
+            try await fleet.must("cluster start shop --machine tree --members n1,n2,n3")
+            for words in ["/a 1", "/a 2", "leader me --ttl 900"] { try await fleet.must("put \(words) --cluster shop") }
+            let setUp = #"cd "$0"; tool=$1 nodes=$2; flotilla() { "$tool" --endpoints "$nodes" --timeout 20 "$@"; }"#
+            let ran = try await run(
+                "/bin/sh",
+                [
+                    "-ec", setUp + recipe, fleet.directory.path(), Binaries.path("flotilla").absoluteURL.path(),
+                    fleet.endpointList,
+                ])
+            #expect(ran.status == 0 && ran.error.contains("1 keys have a lifetime, and are left out"), "\(ran.error)")
+            #expect(try await fleet.must("list --cluster shop2") == "/a\t2\n")
+            #expect(try await fleet.command("watch --after 4 --count 1 --cluster shop2").error.contains("compacted"))
+        }
+    }
+
     @Test func `an archived tree is restored with its history and its lifetimes`() async throws {
         try await ArchiverStage.with(1) { stage in
             try await stage.cluster.must("cluster start tree --machine tree --members n1")

@@ -21,6 +21,7 @@ struct ExportCommand: ControlCommand {
     @Option(help: ArgumentHelp("tsv, csv or jsonl; by default what the file's name ends with, else tsv."))
     var format: FileFormat?
     @Option(help: "Only keys that begin with this.") var prefix = ""
+    @Flag(help: "Leave out keys with a lifetime, which an import would make permanent.") var permanentOnly = false
     @Flag(help: "Replace the file if there is one.") var overwrite = false
     @OptionGroup var global: GlobalOptions
 
@@ -50,7 +51,7 @@ struct ExportCommand: ControlCommand {
         do {
             try target.write(writer.head)
             count = try await global.withClient(context) { client in
-                let cluster = try await global.keyStore(client)
+                let cluster = try await global.keyStore(client, permanentOnly: permanentOnly)
                 var count = 0
                 var progress = Progress(context.errors)
                 defer { progress.clear() }
@@ -64,7 +65,8 @@ struct ExportCommand: ControlCommand {
                     // Among records that are printed to a terminal, the progress line would look like a record.
                     if file != "-" || !context.output.isTerminal { progress.show("\(count) records") }
                 }
-                if mortal > 0 { context.note("\(mortal) keys have a lifetime, which the file does not keep") }
+                let fate = permanentOnly ? "and are left out" : "which the file does not keep; see --permanent-only"
+                if mortal > 0 { context.note("\(mortal) keys have a lifetime, \(fate)") }
                 return count
             }
             try target.finish()

@@ -8,6 +8,8 @@ import NIOCore
 /// The keys of a tree. Revisions stand in for indexes.
 struct TreeKeys: KeyStore {
     let cluster: ClusterClient<Tree>
+    /// Whether pages leave out the keys that have a lifetime.
+    var isPermanentOnly = false
 
     func command(for command: KeyValue.Command, seconds: Int?) -> Tree.Command {
         switch command {
@@ -44,9 +46,12 @@ struct TreeKeys: KeyStore {
         let range = Tree.KeyRange(prefix: Array(prefix.utf8))
         var (page, bytes, mortal) = ([KeyValue.Item](), 0, 0)
         for try await item in cluster.list(from: range.start, to: range.end).prefix(limit ?? .max) {
+            if item.lifetime != .forever {
+                mortal += 1
+                if isPermanentOnly { continue }
+            }
             page.append(KeyValue.Item(item))
             bytes += item.key.bytes.count + item.value.readableBytes
-            if item.lifetime != .forever { mortal += 1 }
             guard bytes >= 64 << 10 else { continue }
             try body(page)
             (page, bytes) = ([], 0)

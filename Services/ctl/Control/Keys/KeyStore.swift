@@ -43,10 +43,13 @@ extension KeyStore {
 
 extension GlobalOptions {
     /// The cluster of the options, which must be a `kv` or a `tree`.
-    func keyStore(_ client: FlotillaClient) async throws -> any KeyStore {
+    ///
+    /// - Parameter permanentOnly: whether its pages leave out the keys that have a lifetime.
+    func keyStore(_ client: FlotillaClient, permanentOnly: Bool = false) async throws -> any KeyStore {
         let name = try clusterName()
         let machine = try await machine(client, among: [KeyValue.registryName, Tree.registryName])
         return machine == Tree.registryName
-            ? TreeKeys(cluster: client.cluster(name)) : KeyValueKeys(cluster: client.cluster(name))
+            ? TreeKeys(cluster: client.cluster(name), isPermanentOnly: permanentOnly)
+            : KeyValueKeys(cluster: client.cluster(name))
     }
 }
