@@ -156,10 +156,10 @@ import Testing
         try await PretendedFleet.with(3, ["a": [1, 2], "b": [1]]) { fleet in
             let members = await fleet.run("node", "decommission", "n2", "--dry-run", "--output", "json")
             let move = #"{"cluster":"a","from":"n2","to":"n3"}"#
-            #expect(members.output == #"{"failed":[],"moved":[],"wouldLead":[],"wouldMove":[\#(move)]}\#n"#)
+            #expect(members.output == #"{"failed":[],"moved":[],"would_lead":[],"would_move":[\#(move)]}\#n"#)
             let leaders = await fleet.run("rebalance", "--leaders-only", "--dry-run", "--output", "json")
             let lead = #"{"cluster":"a","from":"n1","to":"n2"}"#
-            #expect(leaders.output == #"{"failed":[],"moved":[],"wouldLead":[\#(lead)],"wouldMove":[]}\#n"#)
+            #expect(leaders.output == #"{"failed":[],"moved":[],"would_lead":[\#(lead)],"would_move":[]}\#n"#)
         }
     }
 

@@ -55,7 +55,8 @@ struct MemberMoves {
     /// Ends a command: prints the JSON, and throws if something could not be moved.
     func report(_ context: ControlContext, _ output: OutputFormat) throws {
         if output == .json { try context.json(MovesView(self)) }
-        try check()
+        try check(
+            summary: "\(done.count.counted("member")) moved, \(failures.count) not; run the command again to go on")
     }
 
     /// Ends a dry run: prints the planned moves, and throws if some member has nowhere to go.
@@ -73,15 +74,15 @@ struct MemberMoves {
                 context.output.line("would have \(move.to) lead \(move.cluster) instead of \(move.from)")
             }
         }
-        try check()
+        try check(summary: "\(failures.count.counted("member")) can't be moved")
     }
 
-    private func check() throws {
+    private func check(summary: String) throws {
         guard !failures.isEmpty else { return }
         let list = failures.map { "\($0.cluster): \($0.reason)" }.joined(separator: "; ")
         throw ControlFailure(
             done.isEmpty ? ControlFailure.refused : ControlFailure.unknown,
-            "\(done.count.counted("member")) moved, \(failures.count) not; run the command again to go on: \(list)")
+            "\(summary): \(list)")
     }
 }
 
@@ -102,6 +103,12 @@ struct MovesView: Encodable {
     struct Failure: Encodable {
         var cluster: String
         var reason: String
+    }
+
+    enum CodingKeys: String, CodingKey {
+        case moved, failed
+        case wouldMove = "would_move"
+        case wouldLead = "would_lead"
     }
 
     var moved: [Move]
