@@ -21,7 +21,7 @@ LINTERS := python3 python3-venv shellcheck
 # What benchmarks compare with, and what drives it.
 PEERS := etcd-server nghttp2-client
 # Tests that wait for clocks and sockets.
-CLOCKED := FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaControlTests FlotillaEmbeddedTests \
+CLOCKED := DocsTests FlotillaTests FlotillaArchiveTests FlotillaClientTests FlotillaControlTests FlotillaEmbeddedTests \
 	FlotillaExporterTests FlotillaNodeTests FlotillaSecurityTests FlotillaStoreTests
 # How the package in Benchmarks is built.
 PIECES := -debug-info-format none --disable-index-store --package-path Benchmarks --scratch-path .build/pieces
