@@ -44,6 +44,9 @@ package final class SimulatedNetwork {
     var extraLatency: [Direction: UInt64] = [:]
     /// The maximum extra delay in each direction. The delay is drawn for each packet.
     var lateness: [Direction: UInt64] = [:]
+    /// The directions whose speed is limited.
+    private var bandwidths: [Direction: Bandwidth] = [:]
+    private var sentBytes: [Direction: Int] = [:]
     /// All ends, in the order in which they were made.
     var ends: [ConnectionEnd] = []
     private var connectionNumber: UInt64 = 0
@@ -104,6 +107,14 @@ package final class SimulatedNetwork {
 
     // MARK: Sending
 
+    /// Limits the speed from one host to another.
+    package func limit(from: Int, to: Int, bytesPerSecond: Int) {
+        bandwidths[Direction(from: from, to: to)] = Bandwidth(bytesPerSecond: bytesPerSecond)
+    }
+
+    /// How many bytes one host has sent to another since their speed was limited.
+    package func bytesSent(from: Int, to: Int) -> Int { sentBytes[Direction(from: from, to: to)] ?? 0 }
+
     /// Sends whole frames.
     package func send(_ bytes: ByteBuffer, from end: ConnectionEnd) {
         guard end.isOpen, let other = end.other, bytes.readableBytes > 0 else { return }
@@ -152,6 +163,12 @@ package final class SimulatedNetwork {
         if random.chance(perMille: settings.retransmissionsPerMille) {
             counts.retransmissions += 1
             time += random.time(settings.retransmissionDelay)
+        }
+        let direction = Direction(from: from, to: end.host)
+        if !bandwidths.isEmpty, let packets = bandwidths[direction]?.packets(of: bytes, at: scheduler.now) {
+            sentBytes[direction, default: 0] += bytes.readableBytes
+            for packet in packets { plan(.bytes(packet.bytes), at: time + packet.wait, to: end) }
+            return
         }
         guard bytes.readableBytes > 1, random.chance(perMille: settings.splitsPerMille) else {
             return plan(.bytes(bytes), at: time, to: end)

@@ -126,6 +126,7 @@ package struct WorldOptions: Equatable, Sendable {
     package var rebuildMilliseconds: Int?
 
     package var electionTimeoutMilliseconds = 500
+    var commandBytes = 2 << 10
     package var appendBytes = 4 << 10
     package var followerWindowEntries = 1_024
 
@@ -137,7 +138,7 @@ package struct WorldOptions: Equatable, Sendable {
         configuration.raft = RaftSettings(
             electionTimeout: .milliseconds(electionTimeoutMilliseconds), appendBytes: appendBytes,
             followerWindowEntries: followerWindowEntries)
-        configuration.commandBytes = Self.commandBytes
+        configuration.commandBytes = commandBytes
         configuration.machineUpgrade = upgradesByQuorum ? .quorum : .all
         if let sessions { configuration.sessionLease = .milliseconds(sessions.leaseMilliseconds) }
         configuration.readPatience = .seconds(5)
@@ -168,8 +169,6 @@ package struct WorldOptions: Equatable, Sendable {
         return configuration
     }
 
-    private static let commandBytes = 2 << 10
-
     /// The settings of the nodes' write-ahead logs.
     package func walSettings(in directory: String) -> WALSettings {
         var settings = WALSettings(directory: directory)
@@ -179,7 +178,7 @@ package struct WorldOptions: Equatable, Sendable {
             settings.maxTotalBytes = UInt64((logFilesBehind + 2 * walPreparedFiles + walSpareFiles) * walFileBytes)
         }
         settings.syncMethod = syncMethod
-        settings.commandBytes = Self.commandBytes
+        settings.commandBytes = commandBytes
         return settings
     }
 
@@ -189,6 +188,10 @@ package struct WorldOptions: Equatable, Sendable {
 extension WorldOptions {
     /// Draws the options of a seed.
     package init(seed: UInt64, trial: Trial.Kind? = nil) {
+        if let kind = Trial.drawKindOfLoad(seed: seed, only: trial) {
+            self = WorldOptions(for: kind, seed: seed)
+            return
+        }
         var random = Randomness.of("options", seed: seed)
         nodes = random.pick([3, 3, 3, 3, 4, 5, 5, 5, 6, 7])
         let count = random.pick([1, 1, 1, 2, 2, 3, 4, 8])

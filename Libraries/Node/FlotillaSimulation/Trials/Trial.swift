@@ -55,6 +55,7 @@ package struct Trial: Equatable, Sendable {
         case secondFleet = "a node of another fleet has the name and the address of a known one"
         case churn = "values are overwritten and deleted beside a member that is full, slow or gone"
         case tree = "a tree has transactions, watches and leases while leaders change and clocks jump"
+        case fullLinks = "many clusters fill the links, and a node returns that has missed a burst"
 
         /// The name of the kind on the command line.
         package var name: String { "\(self)" }
@@ -98,6 +99,14 @@ package struct Trial: Equatable, Sendable {
         .rivalStarts, .rivalStarts, .moves, .moves, .decommission, .damagedMembers, .damagedMembers, .stoppedMembers,
         .secondFleet, .forgottenNode,
     ]
+
+    /// Trials of load. Each needs a world of its own.
+    static let kindsOfLoad: [Kind] = [.fullLinks]
+
+    /// Draws whether a world is one for a trial of load.
+    static func drawKindOfLoad(seed: UInt64, only kind: Kind?) -> Kind? {
+        kind.flatMap { kindsOfLoad.contains($0) ? $0 : nil }
+    }
 
     /// Draws the basic trials of a seed. If `count` is 1, a little over half of all worlds get a trial. Worlds that are
     /// mainly for trials pass a higher count, and always get that many.

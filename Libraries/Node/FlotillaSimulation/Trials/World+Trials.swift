@@ -77,6 +77,7 @@ extension World {
         case .stoppedMembers: tryStoppedMembers(nodes, trialClient, &random)
         case .secondFleet: trySecondFleet(nodes, trialClient, &random)
         case .tree: tryTree(nodes, trialClient, &random)
+        case .fullLinks: tryFullLinks(nodes, trialClient, &random)
         case .churn: tryChurn(nodes, trialClient, &random)
         }
     }

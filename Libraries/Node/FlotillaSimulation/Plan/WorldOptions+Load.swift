@@ -1,0 +1,20 @@
+import FlotillaWire
+
+extension WorldOptions {
+    /// A world for one trial of load. It has no faults, and its messages have their real sizes, so that the trial can
+    /// check bytes and latencies.
+    init(for kind: Trial.Kind, seed: UInt64) {
+        self.init()
+        var random = Randomness.of("load", seed: seed)
+        trials = [Trial(kind: kind, seed: random.bits())]
+        clusters = [Cluster(name: "counter0", machine: "counter", members: [0, 1, 2])]
+        (clients, activeNanoseconds) = (1, 200_000_000)
+        (appendBytes, followerWindowEntries) = (Limits.appendBytes, Limits.followerWindowEntries)
+        (commandBytes, walFileBytes, snapshotBytes) = (500 << 10, 2 << 20, 1 << 30)
+        // In half of the worlds, a returning node gets its entries from segments.
+        (flushBytes, logFilesBehind) = random.pick([(1, 1), (1 << 20, 20)])
+    }
+
+    /// Whether the world is one for a trial of load.
+    var isForLoad: Bool { trials.contains { Trial.kindsOfLoad.contains($0.kind) } }
+}
