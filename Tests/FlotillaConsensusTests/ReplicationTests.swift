@@ -58,7 +58,7 @@ import Testing
         #expect(fleet[1].peerOverview[0].state == .pipeline)
     }
 
-    @Test func `a lost message is sent again after an election timeout`() {
+    @Test func `a timeout asks, and the conflict brings a lost message again`() {
         let fleet = Fleet(3)
         fleet.elect(1)
         fleet.propose(2, at: 1)
@@ -67,12 +67,38 @@ import Testing
         let before = fleet.sent.count
         fleet.advance(by: .milliseconds(500))
         let again = appends(fleet, to: 3, since: before)
-        #expect(again.map(\.previousIndex) == [1], "from what is known to match, without asking first")
-        #expect(again.map(\.count) == [2])
+        #expect(again.map(\.previousIndex) == [3] && again.map(\.count) == [0])
         fleet.settle()
+        #expect(appends(fleet, to: 3, since: before).map(\.count) == [0, 2])
         #expect(fleet.log(of: 3) == "1 1 1")
         #expect(fleet[1].commitIndex == 3)
         #expect(fleet[1].deadline == nil)
+    }
+
+    @Test(arguments: [false, true]) func `entries that are only late are never sent again`(isProbe: Bool) {
+        let fleet = Fleet(3)
+        fleet.elect(1)
+        let before = fleet.sent.count
+        if isProbe { fleet.step(1, .peerUp(Fleet.uid(3))) }
+        fleet.propose(2, at: 1)
+        fleet.advance(by: .seconds(60))
+        fleet.settle()
+        let counts = appends(fleet, to: 3, since: before).map(\.count)
+        #expect(counts == [2] + Array(repeating: 0, count: 13), "the questions come less and less often")
+        #expect(fleet.log(of: 3) == "1 1 1" && fleet[1].deadline == nil)
+    }
+
+    @Test func `a lost probe is sent again once, however many questions were answered`() {
+        let fleet = Fleet(3)
+        fleet.elect(1)
+        fleet.step(1, .peerUp(Fleet.uid(3)))
+        fleet.propose(2, at: 1)
+        fleet.lose { $0.to == 3 }
+        let before = fleet.sent.count
+        fleet.advance(by: .seconds(2))
+        fleet.settle()
+        #expect(appends(fleet, to: 3, since: before).map(\.count) == [0, 0, 0, 2])
+        #expect(fleet.log(of: 3) == "1 1 1")
     }
 
     @Test func `an entry that was appended during a partition is committed after it`() {

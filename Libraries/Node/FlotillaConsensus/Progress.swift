@@ -17,15 +17,24 @@ struct Progress: Hashable, Sendable {
     private(set) var isProbing = false
     /// Whether a message must be sent even if there is nothing to append.
     private(set) var isProbeDue = true
+    /// Whether the follower must be asked if it has all that was sent.
+    private(set) var isQuestionDue = false
+    /// Whether it was asked since the last probe. Only then can a conflict mean that this probe was lost.
+    private var wasAsked = false
+    /// How often a reply was overdue since `match` has last risen.
+    private var timeouts: UInt8 = 0
     /// The unanswered messages with entries. All their indexes are above `match`.
     private(set) var inFlight = MessagesInFlight()
-    /// When a reply was last received or first awaited; `nil` when none is awaited.
+    /// When the timeout for the next reply begins; `nil` when none is awaited.
     private(set) var awaitingSince: Instant?
 
     init(next: LogIndex) { self.next = next }
 
     /// How many entries were sent and are not known to be durable on the follower.
     var inFlightEntries: Int { inFlight.isEmpty ? 0 : max(0, inFlight.last - match) }
+
+    /// The last index that the follower has if nothing was lost.
+    var lastSent: LogIndex { max(inFlight.last, next.previous) }
 
     /// Whether the window allows another message. One message is always allowed.
     func hasRoom(bytes: Int, entries: Int) -> Bool {
@@ -43,18 +52,35 @@ struct Progress: Hashable, Sendable {
         next <= last || state != .pipeline || needsCommitNotice(through: commit)
     }
 
-    /// Starts over from what the follower has confirmed: after a lost connection or reply, or when in doubt.
+    /// Starts over from what the follower has confirmed, because what was in flight may be lost with its connection.
     mutating func reset() {
         next = state == .pipeline ? match.next : max(next, match.next)
+        timeouts = 0
         becomeProbe(carriesEntries: true)
     }
 
-    /// Has a message sent soon, even if there is nothing to append. A probe in flight is enough.
+    /// Has a message sent soon, even if there is nothing to append.
     mutating func requestProbe() {
         if state == .snapshot { return }
-        if state == .pipeline { reset() }
-        isProbeDue = true
+        if awaitingSince == nil { reset() } else { isQuestionDue = true }
     }
+
+    /// A reply is overdue. The entries may only be waiting on a full link, so the follower is asked, and they are not sent
+    /// again. The timeout doubles with every second question, up to 16 times its length.
+    mutating func timedOut(now: Instant) {
+        isQuestionDue = true
+        timeouts = min(timeouts + 1, 8)
+        awaitingSince = now
+    }
+
+    /// How often the timeout has doubled.
+    var doublings: UInt8 { timeouts / 2 }
+
+    /// Returns to the shortest timeout.
+    mutating func endBackOff() { timeouts = 0 }
+
+    /// Records a question that was sent.
+    mutating func asked() { (isQuestionDue, wasAsked) = (false, true) }
 
     /// Records a message that was sent.
     ///
@@ -81,6 +107,7 @@ struct Progress: Hashable, Sendable {
     /// - Returns: whether `match` has risen.
     mutating func matched(_ index: LogIndex, now: Instant, base: LogIndex) -> Bool {
         let isProgress = index > match
+        if isProgress || inFlight.isEmpty { timeouts = 0 }
         match = max(match, index)
         inFlight.remove(through: match)
         if state == .snapshot {
@@ -107,8 +134,8 @@ struct Progress: Hashable, Sendable {
     /// - Returns: whether anything changed. A later reply may have overtaken this one.
     mutating func conflict(shared: LogIndex, isCertain: Bool) -> Bool {
         let following = max(shared, match).next
-        guard following < next, state != .snapshot else { return false }
-        next = following
+        guard following < next || isProbing && wasAsked, state != .snapshot else { return false }
+        next = min(next, following)
         becomeProbe(carriesEntries: isCertain || shared <= match)
         return true
     }
@@ -124,6 +151,7 @@ struct Progress: Hashable, Sendable {
         state = .probe
         isProbing = false
         isProbeDue = true
+        (isQuestionDue, wasAsked) = (false, false)
         probeCarriesEntries = carriesEntries
         inFlight = MessagesInFlight()
         awaitingSince = nil

@@ -23,11 +23,24 @@ extension RaftServer {
     /// Sends a follower the entries that it lacks, as far as its window allows, and the commit index.
     mutating func replicate(to position: Int, log: some LogExtents, now: Instant, actions: inout Actions) {
         guard peers[position].isUp else { return }
+        if peers[position].progress.isQuestionDue { ask(position, actions: &actions) }
         switch peers[position].progress.state {
         case .probe: sendProbe(to: position, log: log, now: now, actions: &actions)
         case .pipeline: fillWindow(of: position, log: log, now: now, actions: &actions)
         case .snapshot: break
         }
+    }
+
+    /// Asks whether a follower has all that was sent, by a message without entries. It arrives behind them, so a conflict
+    /// shows that some were dropped.
+    @inline(never)
+    private mutating func ask(_ position: Int, actions: inout Actions) {
+        let last = peers[position].progress.lastSent
+        guard let lastTerm = logTerms.term(at: last) else { return offerSnapshot(to: position, actions: &actions) }
+        peers[position].progress.asked()
+        let question = AppendEntries(
+            term: term, previousIndex: last, previousTerm: lastTerm, commitIndex: commitIndex, count: 0)
+        actions.append(.send(.appendEntries(question), to: peers[position].uid))
     }
 
     /// The follower needs entries that are no longer in the log, so it needs a snapshot (section 7). It is sent nothing

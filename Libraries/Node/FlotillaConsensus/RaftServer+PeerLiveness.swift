@@ -30,6 +30,8 @@ extension RaftServer {
             peers[position].isHeard = false
             isLeaderUpAndVoter = findsLeaderUpAndVoter
             if role == .leader { peers[position].progress.reset() }
+            // A follower that has been dropping entries may be needed for the majority now.
+            for other in peers.indices { peers[other].progress.endBackOff() }
         }
         if role == .follower, leader == uid { loseLeader(settings.lostLeaderDelay, now: now, actions: &actions) }
     }

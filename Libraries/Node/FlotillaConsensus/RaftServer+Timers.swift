@@ -19,11 +19,15 @@ extension RaftServer {
         guard role == .leader else { return earliest }
         earliest = Self.earlier(earliest, quorumDeadline)
         earliest = Self.earlier(earliest, readRoundDeadline)
-        var awaitingSince: Instant?
-        for position in peers.indices where peers[position].isUp {
-            awaitingSince = Self.earlier(awaitingSince, peers[position].progress.awaitingSince)
-        }
-        return Self.earlier(earliest, awaitingSince.map(window.deadline))
+        for position in peers.indices { earliest = Self.earlier(earliest, replyDeadline(of: position)) }
+        return earliest
+    }
+
+    /// Leader: when a follower's reply is overdue; `nil` if none is awaited.
+    @inline(__always)
+    private func replyDeadline(of position: Int) -> Instant? {
+        guard let since = peers[position].progress.awaitingSince, peers[position].isUp else { return nil }
+        return window.deadline(since: since, doublings: peers[position].progress.doublings)
     }
 
     mutating func tick(now: Instant, actions: inout Actions) {
@@ -39,11 +43,9 @@ extension RaftServer {
             // The majority may have another leader, so waiting clients should ask elsewhere.
             return becomeFollower(in: term, now: now, actions: &actions)
         }
-        for position in peers.indices where peers[position].isUp {
-            guard let since = peers[position].progress.awaitingSince, window.deadline(since: since) <= now else {
-                continue
-            }
-            peers[position].progress.reset()
+        for position in peers.indices {
+            guard let deadline = replyDeadline(of: position), deadline <= now else { continue }
+            peers[position].progress.timedOut(now: now)
             needsFlush = true
         }
         if let deadline = readRoundDeadline, deadline <= now { repeatReadRound(now: now, actions: &actions) }

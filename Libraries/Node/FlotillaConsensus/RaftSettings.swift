@@ -63,12 +63,12 @@ extension RaftServer {
             appendBytes = settings.appendBytes
             bytes = settings.followerWindowBytes
             entries = settings.followerWindowEntries
-            patienceNanoseconds = settings.electionTimeout.wholeNanoseconds
+            patienceNanoseconds = min(settings.electionTimeout.wholeNanoseconds, .max >> 4)
         }
 
-        /// When a reply is overdue that is awaited since an instant.
-        func deadline(since instant: Instant) -> Instant {
-            let (sum, overflow) = instant.nanoseconds.addingReportingOverflow(patienceNanoseconds)
+        /// When a reply is overdue that is awaited since an instant, if the timeout has doubled at most four times.
+        func deadline(since instant: Instant, doublings: UInt8) -> Instant {
+            let (sum, overflow) = instant.nanoseconds.addingReportingOverflow(patienceNanoseconds &<< UInt64(doublings))
             return Instant(nanoseconds: overflow ? .max : sum)
         }
     }

@@ -13,7 +13,7 @@ struct HeldBack {
 }
 
 /// Followers take no commands while their node has no room. The leader hears nothing. It sends them again when the
-/// follower has room and asks for them, or after an election timeout.
+/// follower has room and asks for them, or when the follower answers its question after a timeout with a conflict.
 ///
 /// A full follower must not keep its cluster from electing a leader or changing its members. So it takes noops and
 /// configurations. If it is needed for a majority, it also takes the commands before them. Those are few, since a leader
