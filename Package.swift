@@ -206,7 +206,8 @@ let gateway: [Target] = [
     part(
         "FlotillaEtcd", in: "Services/etcd/Gateway",
         [
-            "EtcdMessages", "Flotilla", "FlotillaAccess", "FlotillaSecurity", "FlotillaServing", "FlotillaText",
+            "EtcdMessages", "Flotilla", "FlotillaAccess", "FlotillaDNS", "FlotillaSecurity", "FlotillaServing",
+            "FlotillaText",
             "CFlotilla", protobuf, nioHTTP2, hummingbird, hummingbirdCore, arguments, lifecycle, logging, nioCore,
             nioPosix, crypto,
         ]),

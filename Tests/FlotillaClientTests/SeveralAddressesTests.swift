@@ -44,7 +44,9 @@ import Testing
         let owner = try await loop.submit { NIOLoopBound(Owner(noted), eventLoop: loop) }.get()
         loop.execute {
             let connection = NIOLoopBound(
-                NodeConnection(number: 1, clientNumber: 1, welcomeTime: .seconds(2), delegate: owner.value),
+                NodeConnection(
+                    number: 1, address: NodeAddress(host: "localhost", port: 0), clientNumber: 1,
+                    welcomeTime: .seconds(2), delegate: owner.value),
                 eventLoop: loop)
             ClientBootstrap(group: loop)
                 .channelInitializer { channel in

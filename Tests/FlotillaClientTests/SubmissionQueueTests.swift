@@ -97,4 +97,18 @@ import Testing
             #expect(own.flatMap { $0.items.map(\.correlation) } == [0, 1, 2])
         }
     }
+
+    @Test func `a route that has all the room does not block another`() throws {
+        let routes = try ["busy", "quiet"].map { queue.route(RouteKey(cluster: try ClusterName($0), lane: 0)) }
+        for _ in 0..<1_000 { _ = submit(10) }
+        _ = queue.take()
+        for route in routes {
+            _ = queue.submitOrWait(
+                SubmissionQueue.Waiter(
+                    route: route, kind: .command, item: ByteBuffer(repeating: 1, count: 50), sink: .pipeline(1),
+                    correlation: 9, deadline: .distantFuture))
+        }
+        queue.admitWaitersOfSmallRoutes(open: Array(repeating: (routes[0], 50), count: 1_000))
+        #expect(queue.take().frames.map(\.route) == [routes[1]])
+    }
 }

@@ -53,8 +53,8 @@ import Testing
         fleet.heldDisks = [1, 3]
         fleet.propose(at: 1)
         fleet.settle()
-        // Server 3 acknowledges nothing before its term is durable, so it is sent everything again.
-        fleet.advance(by: .milliseconds(600))
+        // Server 3 acknowledges nothing before its term is durable, so only a new connection brings it the command.
+        fleet.step(1, .peerUp(Fleet.uid(3)))
         fleet.settle()
         #expect(fleet.log(of: 3) == "1 1")
         fleet.crash(2)

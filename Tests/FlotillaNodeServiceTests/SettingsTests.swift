@@ -39,6 +39,12 @@ import Testing
         return files
     }()
 
+    @Test func `one setting scales the timeouts between nodes`() throws {
+        let kernel = try settings(Self.files[0], flags: [.electionTimeout: "1500"]).node.kernel
+        #expect(kernel.suspicionFloor == .milliseconds(1_500) && kernel.suspicionCeiling == .seconds(9))
+        #expect(throws: SettingError.self) { try settings(Self.files[0], flags: [.electionTimeout: "2"]) }
+    }
+
     private func settings(
         _ file: Data?, flags: [SettingKey: String] = [:], environment: [String: String] = [:]
     ) throws -> NodeSettings {

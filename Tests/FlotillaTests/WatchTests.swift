@@ -104,4 +104,28 @@ import Testing
             await #expect(throws: CancellationError.self) { try await alone.value }
         }
     }
+
+    @Test func `more loops over answers than the client has slots leave room for commands`() async throws {
+        try await withNode("counter") { node, _ in
+            var configuration = ClientConfiguration()
+            configuration.openCommands = 4
+            let client = try await FlotillaClient.connect(
+                to: [NodeAddress(node.endpoint)], configuration: configuration)
+            let (counter, notes) = (try client.counter("counter"), Notes())
+            try await withThrowingTaskGroup(of: Void.self) { group in
+                for _ in 0..<100 {
+                    group.addTask {
+                        for try await value in counter.answers(to: Nothing()).prefix(3) { notes.add("\(value)") }
+                    }
+                }
+                for round in 1...2 {
+                    try await eventually("all have an answer") { notes.all.count == 100 * round }
+                    try await counter.add(1, timeout: .seconds(4))
+                }
+                try await group.waitForAll()
+            }
+            #expect(notes.all.count { $0 == "2" } == 100)
+            await client.shutdown()
+        }
+    }
 }

@@ -21,12 +21,14 @@ extension RaftServer {
     }
 
     /// Sends a follower the entries that it lacks, as far as its window allows, and the commit index.
-    mutating func replicate(to position: Int, log: some LogExtents, now: Instant, actions: inout Actions) {
+    mutating func replicate(
+        to position: Int, log: some LogExtents, links: some FollowerLinks, now: Instant, actions: inout Actions
+    ) {
         guard peers[position].isUp else { return }
         if peers[position].progress.isQuestionDue { ask(position, actions: &actions) }
         switch peers[position].progress.state {
-        case .probe: sendProbe(to: position, log: log, now: now, actions: &actions)
-        case .pipeline: fillWindow(of: position, log: log, now: now, actions: &actions)
+        case .probe: sendProbe(to: position, log: log, links: links, now: now, actions: &actions)
+        case .pipeline: fillWindow(of: position, log: log, links: links, now: now, actions: &actions)
         case .snapshot: break
         }
     }
@@ -50,23 +52,38 @@ extension RaftServer {
         actions.append(.sendSnapshot(to: peers[position].uid))
     }
 
-    private mutating func sendProbe(to position: Int, log: some LogExtents, now: Instant, actions: inout Actions) {
+    private mutating func sendProbe(
+        to position: Int, log: some LogExtents, links: some FollowerLinks, now: Instant, actions: inout Actions
+    ) {
         let next = peers[position].progress.next
         guard next > logTerms.baseIndex else { return offerSnapshot(to: position, actions: &actions) }
         guard peers[position].progress.mayProbe(hasEntries: next <= lastIndex) else { return }
         if peers[position].progress.probeCarriesEntries, next <= lastIndex {
-            sendEntries(to: position, log: log, now: now, actions: &actions)
+            let allowance = links.allowance(for: peers[position].uid, isProbe: true)
+            guard allowance > 0 else { return links.waitForRoom(for: peers[position].uid, next: next) }
+            sendEntries(to: position, atMost: allowance, log: log, now: now, actions: &actions)
         } else {
             send(to: position, through: next.previous, bytes: 0, now: now, actions: &actions)
         }
     }
 
-    private mutating func fillWindow(of position: Int, log: some LogExtents, now: Instant, actions: inout Actions) {
+    private mutating func fillWindow(
+        of position: Int, log: some LogExtents, links: some FollowerLinks, now: Instant, actions: inout Actions
+    ) {
+        var allowance: Int?
         while peers[position].progress.next <= lastIndex,
             peers[position].progress.hasRoom(
                 bytes: window.bytes, entries: window.entries)
         {
-            guard sendEntries(to: position, log: log, now: now, actions: &actions) else { return }
+            let left = allowance ?? links.allowance(for: peers[position].uid, isProbe: false)
+            guard left > 0 else {
+                links.waitForRoom(for: peers[position].uid, next: peers[position].progress.next)
+                break
+            }
+            guard let bytes = sendEntries(to: position, atMost: left, log: log, now: now, actions: &actions) else {
+                return
+            }
+            allowance = left - bytes
         }
         guard peers[position].progress.needsCommitNotice(through: commitIndex) else { return }
         peers[position].progress.sent(commit: commitIndex)
@@ -76,27 +93,27 @@ extension RaftServer {
 
     /// Sends the next entries, as many as fit into one message.
     ///
-    /// - Returns: `false` if they are no longer in the log, or must be read from disk first.
+    /// - Returns: their size; `nil` if they are no longer in the log, or must be read from disk first.
     @discardableResult
     private mutating func sendEntries(
-        to position: Int, log: some LogExtents, now: Instant, actions: inout Actions
-    ) -> Bool {
+        to position: Int, atMost allowance: Int, log: some LogExtents, now: Instant, actions: inout Actions
+    ) -> Int? {
         let next = peers[position].progress.next
         guard next > logTerms.baseIndex else {
             offerSnapshot(to: position, actions: &actions)
-            return false
+            return nil
         }
         let room = max(1, window.entries - peers[position].progress.inFlightEntries)
         let limit = min(lastIndex, next.previous + room)
-        guard let extent = log.extent(from: next, through: limit, bytes: window.appendBytes) else {
+        guard let extent = log.extent(from: next, through: limit, bytes: min(allowance, window.appendBytes)) else {
             actions.append(.fetchEntries(from: next))
-            return false
+            return nil
         }
         precondition(
             extent.through >= next && extent.through <= limit,
             "an extent through \(extent.through) of \(next)...\(limit)")
         send(to: position, through: extent.through, bytes: extent.bytes, now: now, actions: &actions)
-        return true
+        return extent.bytes
     }
 
     private mutating func send(

@@ -264,11 +264,19 @@ public struct RaftServer: Sendable {
     ///
     /// - Parameter log: the lengths of this server's entries.
     public mutating func flush(log: some LogExtents, now: Instant, actions: inout Actions) {
+        flush(log: log, links: UnlimitedLinks(), now: now, actions: &actions)
+    }
+
+    /// Has the next flush send entries that have waited for room on a connection.
+    package mutating func linkHasRoom() { if role == .leader { needsFlush = true } }
+
+    /// Like `flush`, but sends only as many entries as the connections allow.
+    package mutating func flush(log: some LogExtents, links: some FollowerLinks, now: Instant, actions: inout Actions) {
         guard needsFlush else { return }
         needsFlush = false
         guard role == .leader else { return }
         startReadRound(now: now, actions: &actions)
-        for position in peers.indices { replicate(to: position, log: log, now: now, actions: &actions) }
+        for position in peers.indices { replicate(to: position, log: log, links: links, now: now, actions: &actions) }
         retire(now: now, actions: &actions)
         updateDeadline()
     }

@@ -37,6 +37,9 @@ extension Kernel {
     /// How many bytes of entries are in memory.
     package var bytesInMemory: Int { memoryBytes }
 
+    /// How many bytes are reserved for requests that wait, for their reads and for their answers.
+    package var bytesForAnswers: Int { answerRoom.usedBytes }
+
     /// Whether the node has a server of a cluster, running, stopped or lost.
     package func hasAnything(of cluster: ClusterID) -> Bool {
         servers[cluster] != nil || stopped[cluster] != nil

@@ -29,7 +29,10 @@ extension Kernel {
                 let missing = empty.filter { $0.new === peer }.reduce(0) { $0 + $1.missingMembers }
                 return NodeOverview.Peer(
                     name: peer.name, address: peer.addressForClients, isUp: peer.isUp,
-                    values: peer.counters.values + [NamedValue("missing_members", UInt64(missing))])
+                    values: peer.counters.values + [
+                        NamedValue("missing_members", UInt64(missing)),
+                        NamedValue("queued_bytes", UInt64(queuedBytes(for: peer))),
+                    ])
             },
             servers: rest.prefix(count).map { $0.show() }, histograms: [commitLatency], more: rest.count > count,
             dataDirectory: configuration.dataDirectory, zone: configuration.zone, release: .current)
@@ -60,6 +63,9 @@ extension Kernel {
             NamedValue("connections", UInt64(links.count)),
             NamedValue("plain_connections", UInt64(plainConnections)),
             NamedValue("memory_table_bytes", UInt64(clamping: memoryBytes)),
+            NamedValue("answer_bytes", UInt64(answerRoom.usedBytes)),
+            NamedValue("worst_peer_queued_bytes", UInt64(peers.map(queuedBytes).max() ?? 0)),
+            NamedValue("event_loop_delay_nanoseconds", loopUse.worstDelay.wholeNanoseconds),
             NamedValue("out_of_room", isFull ? 1 : 0),
             NamedValue("data_disk_full", isDataDiskFull ? 1 : 0),
             NamedValue("frames_received_total", counters.framesReceived),
@@ -94,7 +100,10 @@ extension Kernel {
     }
 
     private func slowness(of server: HostedServer) -> [NamedValue] {
-        server.pace.slowAverage(at: now).map { [NamedValue("slow_machine_nanoseconds", $0)] } ?? []
+        [
+            server.pace.slowAverage(at: now).map { NamedValue("slow_machine_nanoseconds", $0) },
+            loopUse.permille[server.uid].map { NamedValue("event_loop_permille", $0) },
+        ].compactMap { $0 }
     }
 
     /// What is wrong with a server, or with other members of its cluster as far as it knows.

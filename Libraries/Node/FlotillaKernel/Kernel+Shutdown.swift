@@ -8,7 +8,10 @@ extension Kernel {
     public func stop() {
         isStopping = true
         // Also of those whose turn has not ended yet.
-        for server in servers { recordApplied(of: server) }
+        for server in servers {
+            recordApplied(of: server)
+            if !server.delayed.isEmpty { markDirty(server) }
+        }
     }
 
     /// Tells the other nodes that this one stops, so that they elect other leaders at once. Nothing may be sent to them
@@ -32,6 +35,7 @@ extension Kernel {
             peer.excludedServers.removeAll()
         }
         for link in links.all { link.lastServer = nil }
+        waitingWork = WaitingWork()
         inquiries = NameInquiries()
     }
 }

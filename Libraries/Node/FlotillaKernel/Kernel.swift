@@ -33,9 +33,11 @@ import NIOCore
 ///
 /// The kernel is one class with an extension for each topic. The folders are:
 ///
-/// - `Turn`: the end of a turn, deadlines, periodic checks
+/// - `Turn`: the end of a turn and its budget of time, deadlines, periodic checks
 /// - `Clocks`: wall clocks, and the times that entries carry
 /// - `Connections`: frames in and out
+/// - `Sending`: how clusters share the connection to another node
+/// - `Answers`: how they share the memory for answers, and the work that waits for it
 /// - `Access`: who may send them
 /// - `Peers`: other nodes, and whether they are up
 /// - `Fleet`: the roster of all nodes, their marks and format levels
@@ -100,6 +102,8 @@ public final class Kernel {
 
     /// The name of this node.
     package var name: NodeName { identity.name }
+    /// How long the owner gives a connection to another node to be opened and encrypted.
+    package var dialPatience: Duration { min(max(configuration.helloPatience, .seconds(5)), .seconds(600)) }
     /// Metrics that the owner adds to those of the node.
     package var hostValues: [NamedValue] = []
 
@@ -111,14 +115,13 @@ public final class Kernel {
     var now: Instant
     /// Servers to which something has happened in this turn, each once; they have `isDirty` set.
     var dirtyServers: [HostedServer] = []
-    /// Servers that go on in the next turn. Empty outside of `endTurn`.
-    var unfinishedServers: [HostedServer] = []
     /// Servers where a request or a job may time out. Periodic checks look only at these. They have `isTracked` set.
     var trackedServers: [HostedServer] = []
     /// Servers that have applied more than the log of the node says. They have `isUnrecorded` set.
     var unrecordedServers: [HostedServer] = []
     var deadlines = DeadlineHeap()
-    var slowServers = SlowServers()
+    var budget = TurnBudget()
+    var loopUse = LoopUse()
     var prefetcher = Prefetcher()
     /// When periodic checks are due.
     var nextHousekeeping: Instant
@@ -136,6 +139,12 @@ public final class Kernel {
     var open = OpenBatch()
     /// Memory for the small batches that go to the write-ahead log.
     var recordBytes = SharedChunk()
+
+    // MARK: Answers
+
+    let answerRoom = AnswerRoom()
+    var waitingWork = WaitingWork()
+    var rechecks = Rechecks()
 
     // MARK: Clocks
 
@@ -229,7 +238,7 @@ public final class Kernel {
     /// Runs code so that a trap in it does not end the process, and returns whether it came to its end. Set by the runtime.
     package var survives: ((@escaping () -> Void) -> Bool)?
     /// Nanoseconds that only go up, also within a turn. The owner sets it, so that a slow machine does not hold up the
-    /// others. It decides how many entries a turn applies, and which machines are reported as slow.
+    /// others. It decides how much work a turn does, and which machines are reported as slow.
     package var stopwatch: () -> UInt64 = { 0 }
 
     // MARK: Storage
@@ -244,7 +253,7 @@ public final class Kernel {
     var isFull = false
     /// Whether the pings of some other node say so.
     var isAnyPeerFull = false
-    /// Bytes of entries in memory, and of commands that wait with low priority.
+    /// Bytes of entries in memory, and of commands that wait to be appended.
     var memoryBytes = 0
     /// About the most bytes of entries that one server has in memory. It is kept up to date only while memory is short.
     var largestTableBytes = 0

@@ -19,6 +19,27 @@ public struct KernelConfiguration: Sendable {
     /// How long a new connection may stay open without a hello.
     public var helloPatience: Duration = .seconds(5)
 
+    /// No entries or chunks are added to the connection to another node while it has this many unsent bytes. The runtime
+    /// may hold 16 KiB more without reporting them.
+    package var sendWindowBytes = 240 << 10
+
+    /// Sets the election timeout, and scales the default timeouts between nodes with it. The default of 500 ms suits round
+    /// trips up to 100 ms.
+    public mutating func scaleTimeouts(toElectionTimeout timeout: Duration) {
+        let usual = KernelConfiguration()
+        let factor = timeout / usual.raft.electionTimeout
+        func scaled(_ range: ClosedRange<Duration>) -> ClosedRange<Duration> {
+            (range.lowerBound * abs(factor))...(range.upperBound * abs(factor))
+        }
+        raft.electionTimeout = timeout
+        raft.lostLeaderDelay = scaled(usual.raft.lostLeaderDelay)
+        raft.freshStartDelay = scaled(usual.raft.freshStartDelay)
+        suspicionFloor = usual.suspicionFloor * factor
+        suspicionCeiling = usual.suspicionCeiling * factor
+        helloPatience = usual.helloPatience * factor
+        startGrace = usual.startGrace * factor
+    }
+
     /// Whether the node leads a cluster only while no member on another node can.
     public var leadsAsLastResort = false
 
@@ -29,6 +50,8 @@ public struct KernelConfiguration: Sendable {
     /// How many bytes of entries are applied to one state machine in one turn, so that a long replay does not hold up
     /// other servers.
     public var applyBytesPerTurn = 4 << 20
+    /// A frame of commands up to this length never waits for time: appending it is about as quick as queueing it.
+    package var shortFrameBytes = 4 << 10
     /// How long a consistent query may wait for a majority before it is refused.
     public var readPatience: Duration = .seconds(30)
     /// How long a client session lives without a sign of its client.

@@ -22,6 +22,13 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// Whether the connection is one of a client, and there is room for it.
     private var isAdmitted = false
 
+    /// Whether the client is not read from, because it does not read its responses.
+    private var isPaused = false
+    /// That happens above this many unsent bytes.
+    private static let pausingBytes = 8 << 20
+    private var isFlushing = false
+    private var backlogTimer: Scheduled<Void>?
+
     init(runtime: NodeRuntime, dial: Kernel.Dial?, boundary: TLSBoundary? = nil) {
         self.runtime = runtime
         self.dial = dial
@@ -31,6 +38,8 @@ final class ConnectionHandler: ChannelInboundHandler {
     func channelActive(context: ChannelHandlerContext) {
         self.context = context
         guard dial != nil || runtime.hasRoom(forClient: false) else { return context.close(promise: nil) }
+        context.channel.keepSendQueueShort()
+        if dial == nil { context.channel.noticeVanishedHost() }
         let speaker = boundary?.name.map { Speaker.certified($0) } ?? .anybody
         link = runtime.opened(self, dial: dial, as: speaker, from: context.remoteAddress.flatMap { NodeAddress($0) })
         context.fireChannelActive()
@@ -95,6 +104,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelInactive(context: ChannelHandlerContext) {
         self.context = nil
+        backlogTimer?.cancel()
         if let link { runtime.closed(link, reason: closeReason) }
         link = nil
         context.fireChannelInactive()
@@ -106,21 +116,44 @@ final class ConnectionHandler: ChannelInboundHandler {
         context.close(promise: nil)
     }
 
-    /// Stops reading from a client that does not read its responses, so that they don't pile up here.
     func channelWritabilityChanged(context: ChannelHandlerContext) {
-        link?.isChoked = !context.channel.isWritable
-        if link?.isFromClient == true {
-            // This fails only on a channel that is closing.
-            try? context.channel.syncOptions?.setOption(.autoRead, value: context.channel.isWritable)
-        }
+        if !isFlushing { checkBacklog() }
         context.fireChannelWritabilityChanged()
+    }
+
+    private func checkBacklog() {
+        runtime.updateClock()
+        reportBacklog()
+        runtime.scheduleTurn()
+    }
+
+    /// Tells the kernel what the socket has not taken. Asking the channel is slow, so a backlog below its high water mark
+    /// counts as none.
+    private func reportBacklog() {
+        guard let link, let channel = context?.channel else { return }
+        // Options fail only on a channel that is closing.
+        let bytes = channel.isWritable ? 0 : (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
+        runtime.kernel.socketHolds(bytes, of: link)
+        if link.isFromClient, isPaused != (bytes > Self.pausingBytes) {
+            isPaused.toggle()
+            try? channel.syncOptions?.setOption(.autoRead, value: !isPaused)
+        }
+        guard bytes > 0, backlogTimer == nil else { return }
+        // The channel does not report progress above its low water mark.
+        backlogTimer = channel.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(250)) {
+            self.backlogTimer = nil
+            self.checkBacklog()
+        }
     }
 
     /// Sends everything that the link has.
     func flush(_ link: Link) {
         guard let context else { return link.drain { _ in } }
+        isFlushing = true
         link.drain { context.write(wrapOutboundOut($0), promise: nil) }
         context.flush()
+        isFlushing = false
+        reportBacklog()
         if link.closesAfterFlush { close() }
     }
 

@@ -34,6 +34,8 @@ final class NodeRuntime {
     private var connections: [LinkID: ConnectionHandler] = [:]
     private var connectionLimit = ConnectionLimit()
     private var isTurnScheduled = false
+    /// Whether the next turn waits for the next wake-up.
+    private var isPausing = false
     private var wakeUp: Scheduled<Void>?
     private var wakeUpTime: Instant?
     private var isStopped = false
@@ -63,7 +65,7 @@ final class NodeRuntime {
     /// The monotonic clock for leases and elections. It goes on while the host sleeps.
     static var now: Instant { Instant(nanoseconds: flotilla_monotonic_nanoseconds()) }
 
-    private func updateClock() { kernel.setTime(Self.now, wallClock: flotilla_wall_nanoseconds()) }
+    func updateClock() { kernel.setTime(Self.now, wallClock: flotilla_wall_nanoseconds()) }
 
     /// Connects to the other nodes and schedules the first wake-up.
     func start() {
@@ -149,7 +151,7 @@ final class NodeRuntime {
     /// Schedules the end of the turn, after all other events that the loop has queued. Must be called after every
     /// event.
     func scheduleTurn() {
-        guard !isTurnScheduled, !isStopped else { return }
+        guard !isTurnScheduled, !isPausing, !isStopped else { return }
         isTurnScheduled = true
         isolated.execute { self.endTurn() }
     }
@@ -161,8 +163,31 @@ final class NodeRuntime {
         guard !isStopped else { return }
         let more = kernel.endTurn()
         performOutput()
-        let soonest = Self.now + Self.pauseBetweenTurns
-        scheduleWakeUp(at: more ? soonest : max(kernel.deadline, soonest))
+        guard more else { return scheduleWakeUp(at: max(kernel.deadline, Self.now + Self.pauseBetweenTurns)) }
+        refillSendWindows()
+        // Neither an earlier wake-up nor the end of a job may begin the next turn before the sockets are read.
+        wakeUp?.cancel()
+        (wakeUp, wakeUpTime, isPausing) = (nil, nil, true)
+        isolated.execute { self.scheduleWakeUp(at: Self.now + Self.pauseBetweenTurns) }
+    }
+
+    /// Sends more bulk data while the sockets take it, so that a fast link does not wait for the next turn.
+    private func refillSendWindows() {
+        for _ in 0..<8 {
+            kernel.fillSendWindows()
+            guard !kernel.output.links.isEmpty else { return }
+            flushLinks(clientsFirst: false)
+        }
+    }
+
+    private func flushLinks(clientsFirst: Bool) {
+        // Emptied first, because a failed write tells the kernel at once, which may add links.
+        var links = kernel.output.links
+        kernel.output.links = []
+        if clientsFirst { _ = links.partition { !$0.isFromClient } }
+        for link in links {
+            if let connection = connections[link.id] { connection.flush(link) } else { link.drain { _ in } }
+        }
     }
 
     /// The event loop looks at its sockets only when no task is due. Without this pause, a server that needs many turns
@@ -178,14 +203,8 @@ final class NodeRuntime {
         // The log comes first, so that its thread works while this one writes to the sockets.
         let hasRecords = !kernel.output.records.isEmpty
         if hasRecords { wal.submit(&kernel.output.records) }
-        // Emptied first, because a failed write tells the kernel at once, which may add links.
-        var links = kernel.output.links
-        kernel.output.links = []
         // Without new entries, other nodes mostly get commit notices. Nobody waits for those as clients do for replies.
-        if !hasRecords { _ = links.partition { !$0.isFromClient } }
-        for link in links {
-            if let connection = connections[link.id] { connection.flush(link) } else { link.drain { _ in } }
-        }
+        flushLinks(clientsFirst: !hasRecords)
         for job in kernel.output.jobs { start(job) }
         kernel.output.jobs = []
         for call in kernel.output.calls { runner.run(call) }
@@ -206,6 +225,7 @@ final class NodeRuntime {
     }
 
     private func scheduleWakeUp(at deadline: Instant) {
+        guard !isStopped else { return }
         if let wakeUpTime, wakeUpTime <= deadline { return }
         wakeUp?.cancel()
         wakeUpTime = deadline
@@ -217,6 +237,7 @@ final class NodeRuntime {
     private func wakeUpDue() {
         wakeUp = nil
         wakeUpTime = nil
+        isPausing = false
         guard !isStopped else { return }
         updateClock()
         kernel.advance()
@@ -228,12 +249,13 @@ final class NodeRuntime {
     /// - Parameter settings: `nil` for a plain connection.
     private func connect(_ dial: Kernel.Dial, _ settings: TLSSettings?) {
         let bound = NIOLoopBound(self, eventLoop: loop)
+        let patience = kernel.dialPatience
         ClientBootstrap(group: loop)
-            .connectTimeout(.seconds(2))
+            .connectTimeout(TimeAmount(patience * 2 / 5))
             .peerOptions()
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    let boundary = try settings?.secure(channel, to: dial.address, within: .seconds(5))
+                    let boundary = try settings?.secure(channel, to: dial.address, within: TimeAmount(patience))
                     let handler = ConnectionHandler(runtime: bound.value, dial: dial, boundary: boundary)
                     try channel.pipeline.syncOperations.addHandler(handler)
                 }
@@ -279,6 +301,6 @@ extension ClientBootstrap {
 extension NodeRuntime {
     /// One large read a turn makes large batches.
     static let receiveAllocator = AdaptiveRecvByteBufferAllocator(minimum: 4_096, initial: 65_536, maximum: 262_144)
-    /// Above the high mark, a client is not read from until it has read its responses.
-    static let waterMark = ChannelOptions.Types.WriteBufferWaterMark(low: 4 << 20, high: 8 << 20)
+    /// Above the high mark, the kernel is told how much a connection holds. At the low mark it gets a turn to add more.
+    static let waterMark = ChannelOptions.Types.WriteBufferWaterMark(low: 15 << 10, high: 16 << 10)
 }

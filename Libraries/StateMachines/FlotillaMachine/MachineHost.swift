@@ -50,6 +50,13 @@ open class HostedMachine {
         preconditionFailure("a hosted machine must answer queries")
     }
 
+    /// For the query of a watch that wants to wait for news, and has none: the query to ask in its place after later
+    /// entries. `nil` for any query that is to be answered now.
+    open func queryToRepeat(for query: ByteBuffer) -> ByteBuffer? { nil }
+
+    /// The most entries that are applied between two looks at the clock.
+    package fileprivate(set) final var longestRun = Int.max
+
     /// Freezes the state for a snapshot; `nil` if the machine has none.
     open func freeze() -> StateSnapshot? { nil }
 
@@ -122,6 +129,8 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     /// The pieces of a snapshot that the machine takes all at once.
     private var pieces: [ByteBuffer] = []
 
+    private let watched = Machine.self as? any MachineWithWatches.Type
+
     /// The state, for queries from the node's own process.
     package var state: Machine { machine }
 
@@ -129,6 +138,8 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     public init(_ machine: Machine, aux: Machine.Aux) {
         self.machine = machine
         self.aux = aux
+        super.init()
+        if Machine.self is any MachineWithScans.Type { longestRun = 8 }
     }
 
     /// Hosts a machine without an `Aux` value.
@@ -163,6 +174,10 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
         _ query: ByteBuffer, by machine: inout Machine, at context: QueryContext, into buffer: inout ByteBuffer
     ) throws(WireError) -> PendingRead? {
         try machine.answerQuery(query, at: context, into: &buffer)
+    }
+
+    public override func queryToRepeat(for query: ByteBuffer) -> ByteBuffer? {
+        watched?.queryToRepeat(for: query, in: self)
     }
 
     public override func freeze() -> StateSnapshot? { machine.snapshot() }
@@ -255,4 +270,13 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
 /// A state machine that knows which of its memory most commands need.
 package protocol MachineWithHotMemory {
     var memory: [MemoryRange] { get }
+}
+
+/// A state machine with commands that take a thousand times as long as its others.
+package protocol MachineWithScans {}
+
+/// A state machine whose queries can wait in the node until it has news for them.
+package protocol MachineWithWatches {
+    /// See `HostedMachine.queryToRepeat(for:)`.
+    static func queryToRepeat(for query: ByteBuffer, in host: HostedMachine) -> ByteBuffer?
 }

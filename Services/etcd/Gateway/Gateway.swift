@@ -1,5 +1,6 @@
 import Flotilla
 import FlotillaAccess
+import FlotillaDNS
 import FlotillaSecurity
 import FlotillaServing
 import Logging
@@ -62,7 +63,8 @@ final class Gateway: Service {
             }
             .childChannelOption(.socketOption(.so_keepalive), value: 1)
             .childChannelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try self.accept(channel, on: port) }
+                channel.noticeVanishedHost()
+                return channel.eventLoop.makeCompletedFuture { try self.accept(channel, on: port) }
             }
         do {
             return try await bootstrap.bind(host: port.address.host, port: Int(port.address.port)).get()

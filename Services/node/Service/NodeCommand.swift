@@ -67,6 +67,11 @@ package struct NodeCommand: AsyncParsableCommand {
     @Option(help: "Entries in memory; above it commands are refused (default 1073741824).")
     var memoryTableMaxBytes: String?
     @Option(help: "Longest command (default 8388608, at most 16777216).") var commandMaxBytes: String?
+    @Option(
+        help:
+            "Milliseconds of silence after which a leader is replaced; scales all timeouts between nodes (default 500)."
+    )
+    var electionTimeoutMs: String?
     @Option(help: "Seconds without a sign of its client after which a session ends (default 60).")
     var sessionLeaseSeconds: String?
     @Option(help: "Client sessions that a cluster may have (default 10000).") var sessionsPerCluster: String?
@@ -112,7 +117,7 @@ package struct NodeCommand: AsyncParsableCommand {
             (.walMaxFilesBehind, walMaxFilesBehind),
             (.walComputeChecksums, walComputeChecksums), (.walSyncMethod, walSyncMethod),
             (.walWriteStrategy, walWriteStrategy), (.memoryTableMax, memoryTableMaxBytes),
-            (.commandMax, commandMaxBytes), (.sessionLease, sessionLeaseSeconds),
+            (.commandMax, commandMaxBytes), (.electionTimeout, electionTimeoutMs), (.sessionLease, sessionLeaseSeconds),
             (.sessionsPerCluster, sessionsPerCluster), (.keepDiscardedDays, keepDiscardedDays),
             (.rebuildAfter, rebuildAfterSeconds), (.machineUpgrade, machineUpgrade),
             (.haltDiffering, haltDiffering),

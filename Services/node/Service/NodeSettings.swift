@@ -73,6 +73,9 @@ struct NodeSettings {
         if let count = try layers.size(.snapshotIntervalEntries) { node.kernel.snapshotInterval = count }
         if let count = try layers.size(.checkpointIntervalEntries) { node.kernel.checkpointInterval = count }
         if let count = try layers.size(.logTailEntries) { node.kernel.logTail = count }
+        if let time = try layers.count(.electionTimeout, atLeast: 300, atMost: 30_000) {
+            node.kernel.scaleTimeouts(toElectionTimeout: .milliseconds(time))
+        }
         if let lease = try layers.seconds(.sessionLease) { node.kernel.sessionLease = lease }
         if let count = try layers.size(.sessionsPerCluster) { node.kernel.sessionsPerCluster = count }
         if let days = try layers.count(.keepDiscardedDays, atMost: 3_650) { node.kernel.discardedDays = days }

@@ -29,6 +29,7 @@ enum SettingKey: String, CaseIterable {
     case walWriteStrategy = "wal-write-strategy"
     case memoryTableMax = "memory-table-max-bytes"
     case commandMax = "command-max-bytes"
+    case electionTimeout = "election-timeout-ms"
     case sessionLease = "session-lease-seconds"
     case sessionsPerCluster = "sessions-per-cluster"
     case keepDiscardedDays = "keep-discarded-days"

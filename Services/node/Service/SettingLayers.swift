@@ -153,10 +153,10 @@ struct SettingLayers {
     }
 
     /// A whole number from zero on.
-    func count(_ key: SettingKey, atMost most: Int) throws -> Int? {
+    func count(_ key: SettingKey, atLeast least: Int = 0, atMost most: Int) throws -> Int? {
         guard let text = text(key) else { return nil }
-        guard let number = Int(text), (0...most).contains(number) else {
-            throw SettingError(key, "'\(text)' is no whole number from 0 to \(most)")
+        guard let number = Int(text), (least...most).contains(number) else {
+            throw SettingError(key, "'\(text)' is no whole number from \(least) to \(most)")
         }
         return number
     }

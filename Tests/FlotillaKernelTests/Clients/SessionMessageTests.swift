@@ -96,14 +96,10 @@ private struct Long: WireCodable {
             }
         }
         try say(10, from: 1)
-        #expect(link.unreadEventBytes == 0, "as much as it likes, while it reads")
-        link.isChoked = true
+        rig.fleet[1].kernel.socketHolds(16 << 20, of: link)
         try say(10, from: 11)
-        #expect(link.unreadEventBytes >= 2_000 && !link.closesAfterFlush)
-        link.isChoked = false
-        #expect(link.unreadEventBytes == 0)
-        link.isChoked = true
-        link.unreadEventBytes = 8 << 20
+        #expect(!link.closesAfterFlush, "one long answer may be on its way")
+        rig.fleet[1].kernel.socketHolds(32 << 20, of: link)
         try say(1, from: 21)
         #expect(link.closesAfterFlush)
         #expect(rig.fleet.server("c", on: 1)?.counters.droppedSessionEvents ?? 0 > 0)

@@ -99,8 +99,11 @@ import Testing
         rig.fleet.settle()
         let numbers = try submit(50, rig)
         rig.fleet.settle()
-        let next = try #require(kernel.slowServers.nextTurn)
-        #expect(isOtherBusy ? next >= kernel.now + .milliseconds(8) : next == kernel.now)
+        guard isOtherBusy else {
+            return #expect(kernel.budget.restEnd == nil && rig.client(1).results[numbers[49]] != nil)
+        }
+        let next = try #require(kernel.budget.restEnd)
+        #expect(next >= kernel.now + .milliseconds(8))
         #expect(kernel.deadline <= next)
         let number = rig.client(1).submit([command], to: quick.uid)[0]
         rig.fleet.settle()

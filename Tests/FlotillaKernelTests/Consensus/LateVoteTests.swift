@@ -22,6 +22,9 @@ import Testing
         // Nodes 1 and 2 are killed, with commands that are not on node 2's disk. Node 3 has them in memory.
         fleet[2].hasPromptDisk = false
         _ = fleet.client(of: fleet[2]).add(5, 5, 5, to: try #require(fleet.server("c", on: 2)).uid)
+        // Node 3 has acknowledged nothing in this term, so only a new connection brings it the commands.
+        fleet.cut(fleet[2], fleet[3])
+        fleet.heal()
         fleet.run(milliseconds: 700)
         fleet.kill(fleet[1])
         fleet.kill(fleet[2])

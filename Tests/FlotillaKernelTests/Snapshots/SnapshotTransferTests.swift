@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaMachines
 import FlotillaWire
 import Foundation
+import NIOCore
 import Synchronization
 import Testing
 
@@ -100,5 +101,34 @@ import Testing
         }
         #expect(server.counters.snapshotsInstalled <= 2)
         #expect(server.applied.rawValue + 5 >= source.applied.rawValue)
+    }
+
+    @Test(arguments: [false, true])
+    func `chunks don't wait for a round trip each, unless the member's node is older`(isOlder: Bool) async throws {
+        for number in 0..<40 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
+        await snapshot()
+        if isOlder { fleet.olderNodes = [fleet[behind].name] }
+        fleet.delay = { _, _ in .milliseconds(125) }
+        fleet.heal()
+        #expect(await files.run { server.storage.incoming != nil })
+        let began = fleet.now
+        #expect(await files.run(atMost: 20_000) { server.counters.snapshotsInstalled == 1 })
+        #expect(isOlder ? fleet.now - began > .seconds(10) : fleet.now - began < .seconds(2))
+        #expect(fleet[leader].sentToPeers.count { $0 == .snapshotPart } == 41)
+    }
+
+    @Test func `a repeated request brings a chunk again only once the first copy can't be on its way`() {
+        var (stream, pings) = (ChunkStream(), PingExchange())
+        func request() -> Bool { stream.request(.file(offset: 0), pings) }
+        #expect([request(), request()] == [true, false])
+        let part = SnapshotPart(
+            address: ConsensusAddress(cluster: source.clusterID, sender: source.uid, target: server.uid),
+            snapshot: SnapshotName(index: 9, term: 1), position: .file(offset: 0),
+            content: .file(bytes: ByteBuffer(string: "a"), length: 2))
+        stream.send(part, hasEntries: false, pings)
+        let ping = pings.next().ping
+        #expect(!request())
+        pings.received(pong: ping)
+        #expect(request())
     }
 }

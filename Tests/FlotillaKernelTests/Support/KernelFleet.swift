@@ -70,6 +70,8 @@ final class KernelFleet {
         var bytes = ByteBuffer()
         /// Bytes that are on their way, and when they arrive.
         var late: [(due: Instant, bytes: ByteBuffer)] = []
+        /// Whether the socket takes nothing.
+        var isStalled = false
         init(to: End) { self.to = to }
     }
 
@@ -283,6 +285,7 @@ final class KernelFleet {
     private func send(_ link: Link, from node: Node) {
         guard let wire = node.wires[link.id] else { return link.drain { _ in } }
         link.drain { wire.bytes.writeImmutableBuffer($0) }
+        if wire.isStalled { node.kernel.socketHolds(wire.bytes.readableBytes, of: link) }
         if link.closesAfterFlush {
             _ = deliver(wire, from: node)
             close(link.id, of: node)
@@ -296,7 +299,7 @@ final class KernelFleet {
     }
 
     private func deliver(_ wire: Wire, from node: Node) -> Bool {
-        if wire.bytes.readableBytes > 0 {
+        if wire.bytes.readableBytes > 0, !wire.isStalled {
             var time: Duration? = .zero
             if case .node(let target, _) = wire.to { time = delay(node, target) }
             // In order, as a connection delivers.
@@ -373,6 +376,14 @@ final class KernelFleet {
                 if case .node(let target, _) = wire.to { target !== node } else { true }
             }
         }
+    }
+
+    /// Has the socket of a node's connection take nothing, or everything again.
+    func setStalled(_ isStalled: Bool, _ id: LinkID?, of node: Node) {
+        guard let id, let link = node.kernel.links[id] else { return }
+        node.wires[id]?.isStalled = isStalled
+        if !isStalled { node.kernel.socketHolds(0, of: link) }
+        settle()
     }
 
     /// Separates two nodes.

@@ -33,7 +33,7 @@ struct WatchHubTests {
         #expect(hub.next(for: slow) == .fetch(Tree.ChangeRequest(from: start, in: [.all])))
     }
 
-    @Test func `the pace slows down under load, and leaves a member that is behind`() {
+    @Test func `the pace slows down under load, and finds a member that is behind`() {
         var pace = WatchPace()
         for index in 1...9 {
             pace.answered(at: LogIndex(UInt64(index)), hasNews: false, hasMore: false, now: .milliseconds(index))
@@ -43,7 +43,8 @@ struct WatchHubTests {
         pace.failed()
         #expect(pace.step.consistency == .consistent)
         pace.answered(at: 20, hasNews: true, hasMore: false, now: .seconds(6))
-        #expect(pace.step == WatchPace.Step(pause: .zero, consistency: .leader, after: AppliedEntry(index: 21)))
+        #expect(pace.step == WatchPace.Step(pause: .zero, consistency: .local, after: AppliedEntry(index: 21)))
+        #expect(pace.hasFoundLag)
     }
 
     @Test func `only a watch that is level with the hub has progress`() throws {
@@ -71,5 +72,42 @@ struct WatchHubTests {
         _ = try poll(&hub)
         let page = Tree.ChangePage(changes: try runner.changes(from: 2), next: Tree.Position(revision: 3))
         #expect(late.map { hub.next(for: $0) } == [.page(page)] + Array(repeating: .wait, count: 99))
+    }
+
+    @Test(arguments: [false, true]) func `a quiet hub waits for news until a watch begins or hurries`(
+        hurries: Bool
+    ) throws {
+        var hub = WatchHub(after: 1)
+        let first = hub.add([.key("a")], from: start, wantsProgress: true)
+        _ = try poll(&hub)
+        #expect(hub.request(mayWait: true)?.waitsForNews == true)
+        #expect(!hub.needsNewRequest)
+        if hurries {
+            hub.setHurries(true, for: first)
+        } else {
+            _ = hub.add([.key("b")], from: start, wantsProgress: false)
+        }
+        #expect(hub.needsNewRequest)
+        #expect(hub.request(mayWait: true)?.waitsForNews == false)
+    }
+
+    @Test func `watches that come and go singly are found, and seldom cause work for the others`() {
+        var (ranges, living, looks) = (WatchedRanges(), Set<Int>(), 0)
+        for number in 0..<1_500 {
+            living.insert(number)
+            ranges.add([(.key("\(number)"), number)])
+            if number % 3 == 2, living.remove(number - 1) != nil { ranges.noteEndedWatch() }
+            ranges.tidy { watch in
+                looks += 1
+                return living.contains(watch)
+            }
+        }
+        #expect(looks < 10 * 500 && ranges.cover.count <= Tree.Limits.watchedRanges)
+        for number in living {
+            var found: [Int] = []
+            let key = Tree.Key("\(number)")
+            ranges.forEachWatch(of: key) { found.append($0) }
+            #expect(found == [number] && ranges.cover.contains { $0.contains(key) })
+        }
     }
 }

@@ -15,11 +15,16 @@ extension Kernel {
             self.ticket(correlation, on: link, timeout: milliseconds)
         }
         switch request {
-        case .watch(let number, let timeout): announceSnapshots(since: number, ticket(timeout))
+        case .watch(let number, let timeout):
+            let ticket = ticket(timeout)
+            serve(ticket, by: nil) { $0.announceSnapshots(since: number, ticket) }
         case .readSnapshot(let uid, let name, let position):
-            withServer(uid, link, correlation) { readSnapshot(name, at: position, of: $0, ticket(60_000)) }
+            let ticket = ticket(60_000)
+            withServer(uid, link, correlation) { server in
+                serve(ticket, by: server, needing: .read) { $0.readSnapshot(name, at: position, of: server, ticket) }
+            }
         case .readLog(let uid, let index, let timeout):
-            withServer(uid, link, correlation) { readLog(from: index, of: $0, ticket(timeout)) }
+            withServer(uid, link, correlation) { serveLog(from: index, of: $0, ticket(timeout)) }
         case .restoreServer(let request): restore(request, ticket(request.timeoutMilliseconds))
         case .restorePart(let uid, let name, let position, let content):
             withServer(uid, link, correlation) { take(content, at: position, of: name, for: $0, ticket(60_000)) }
@@ -33,8 +38,8 @@ extension Kernel {
     /// If no snapshot was taken since then, the client waits for the next.
     private func announceSnapshots(since number: UInt64, _ ticket: RequestTicket) {
         let news = snapshotNews.since(number)
-        guard hasRoom(for: ticket), snapshotNews.waiters.count < Limits.announcedSnapshots else {
-            return respond(.error(Self.tooManyAnswers), to: ticket)
+        guard snapshotNews.waiters.count < Limits.announcedSnapshots else {
+            return respond(.error(FlotillaError(.busy, "too many wait for snapshots")), to: ticket)
         }
         guard news.snapshots.isEmpty, !news.isIncomplete else {
             return respond(.archive(.announced(news)), to: ticket)
@@ -56,7 +61,6 @@ extension Kernel {
     private func readSnapshot(
         _ name: SnapshotName?, at position: SnapshotPosition, of server: HostedServer, _ ticket: RequestTicket
     ) {
-        guard hasRoom(for: ticket) else { return respond(.error(Self.tooManyAnswers), to: ticket) }
         // A client that was told to wait gets the snapshot that it has waited for. Newer ones may come faster than
         // flushes end.
         let awaited = server.storage.archiveReads[ticket.link].flatMap { $0.awaitsFlush ? $0.file : nil }
@@ -111,11 +115,10 @@ extension Kernel {
         }
         // Reading may have taken longer than a client may be without a request.
         server.storage.archiveReads[ticket.link]?.at = now
-        guard hasRoom(for: ticket) else { return respond(.error(Self.tooManyAnswers), to: ticket) }
         let part = SnapshotRead(
             name: name, position: position, content: content,
             machineConfiguration: position == .file(offset: 0) ? server.creation.machineConfiguration : ByteBuffer())
-        respond(.archive(.snapshot(part)), to: ticket)
+        respond(.archive(.snapshot(part)), from: server, to: ticket)
     }
 
     /// Whether a chunk is the last of its snapshot.
@@ -156,9 +159,24 @@ extension Kernel {
 
     // MARK: Committed entries
 
+    /// Whether the body of a `readLog` has a flag behind its UID, index and timeout.
+    static func wantsNoEntries(_ body: ByteBuffer) -> Bool {
+        body.getInteger(at: body.readerIndex + 28, as: UInt8.self) == 1
+    }
+
+    /// Keeps the entries from an index on for a client, and sends none of them.
+    func holdLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
+        if index > server.core.logTerms.baseIndex { noteReader(of: server, from: index, on: ticket.link) }
+        answer(ByteBuffer(), from: server, to: ticket)
+    }
+
+    private func serveLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
+        let need: WaitingWork.Need = index < server.table.firstIndex ? .read : .answer
+        serve(ticket, by: server, needing: need) { $0.readLog(from: index, of: server, ticket) }
+    }
+
     /// If no entry from the index on is committed yet, the client waits for one.
     private func readLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
-        guard hasRoom(for: ticket) else { return respond(.error(Self.tooManyAnswers), to: ticket) }
         let first = server.core.logTerms.baseIndex.next
         guard index >= first, index > .zero else { return answer(ByteBuffer(), from: server, to: ticket) }
         noteReader(of: server, from: index, on: ticket.link)
@@ -210,18 +228,17 @@ extension Kernel {
     private func answer(
         _ entries: ByteBuffer, from server: HostedServer, to ticket: RequestTicket, first: LogIndex? = nil
     ) {
-        guard hasRoom(for: ticket) else { return respond(.error(Self.tooManyAnswers), to: ticket) }
         let logStart = server.core.logTerms.baseIndex.next
         let read = LogRead(
             first: min(logStart, first ?? logStart), committed: committedHere(server), entries: entries)
-        respond(.archive(.log(read)), to: ticket)
+        respond(.archive(.log(read)), from: server, to: ticket)
     }
 
     /// Responds to clients whose entries are committed by now, or that have waited long enough.
     func answerLogWaiters(of server: HostedServer) {
         let last = committedHere(server)
         for (ticket, index) in server.logWaiters.take(where: { $0.awaited <= last }) {
-            readLog(from: index, of: server, ticket)
+            serveLog(from: index, of: server, ticket)
         }
         for (ticket, _) in server.logWaiters.takeExpired(at: now) { answer(ByteBuffer(), from: server, to: ticket) }
     }

@@ -12,12 +12,13 @@ extension Kernel {
             let ticket = ticket(correlation, on: link, timeout: request.timeoutMilliseconds)
             start(withOwnIdentity(request, from: link), ticket: ticket)
         case .listClusters(let name):
-            respond(.clusters(clusters(after: name)), to: link, correlation: correlation)
+            list(for: ticket(correlation, on: link)) { .clusters($0.clusters(after: name)) }
+        // Clients also send this to see whether a connection works, so it never waits.
         case .listNodes(let name): respond(.nodes(nodes(after: name)), to: link, correlation: correlation)
         case .members(let uid):
             withServer(uid, link, correlation) { respond(members(of: $0), to: link, correlation: correlation) }
         case .overview(let server, let limit):
-            respond(.nodeOverview(overview(after: server, limit: limit)), to: link, correlation: correlation)
+            list(for: ticket(correlation, on: link)) { .nodeOverview($0.overview(after: server, limit: limit)) }
         case .transferLeadership(let uid, let node, let timeout):
             let ticket = ticket(correlation, on: link, timeout: timeout)
             withServer(uid, link, correlation) { transfer($0, to: node, ticket) }
@@ -48,7 +49,7 @@ extension Kernel {
             withServer(uid, link, correlation) { askConsistently(command, correlation, of: $0, over: link) }
         case .auxCommand(let uid, let command, let call):
             let ticket = ticket(correlation, on: link, timeout: 0)
-            withServer(uid, link, correlation) { answerAux(command, waits: call == .ask, of: $0, ticket) }
+            withServer(uid, link, correlation) { serveAux(command, waits: call == .ask, of: $0, ticket) }
         case .deleteCluster(let uid, let timeout):
             let ticket = ticket(correlation, on: link, timeout: timeout)
             withServer(uid, link, correlation) { deleteCluster(of: $0, ticket) }
@@ -59,7 +60,9 @@ extension Kernel {
             withServer(uid, link, correlation) { awaitApplied(entry, by: $0, ticket) }
         case .readEntry(let uid, let index, let timeout):
             let ticket = ticket(correlation, on: link, timeout: timeout)
-            withServer(uid, link, correlation) { readEntry(at: index, of: $0, ticket) }
+            withServer(uid, link, correlation) { server in
+                serve(ticket, by: server) { $0.readEntry(at: index, of: server, ticket) }
+            }
         case .startServer(let request):
             start(request, ticket(correlation, on: link, timeout: request.timeoutMilliseconds))
         case .meetNode(let name, let address, let timeout):
@@ -71,7 +74,7 @@ extension Kernel {
             } else {
                 forgetNode(name, nodes, isTrial: isTrial, ticket)
             }
-        case .listVersions: respond(.versions(versions), to: link, correlation: correlation)
+        case .listVersions: list(for: ticket(correlation, on: link)) { .versions($0.versions) }
         case .approveVersions(let versions): approve(versions, ticket(correlation, on: link))
         case .rebuildNode(let name):
             let (response, ticket) = (rebuild(name), ticket(correlation, on: link))
@@ -80,6 +83,11 @@ extension Kernel {
         case .fleet(let request): receive(request, correlation: correlation, on: link)
         case .archive(let request): receive(request, correlation: correlation, on: link)
         }
+    }
+
+    /// Answers a request whose cost grows with the number of servers or nodes.
+    func list(for ticket: RequestTicket, _ response: @escaping (Kernel) -> ClientResponse) {
+        serve(ticket, by: nil) { $0.respond(response($0), to: ticket) }
     }
 
     func ticket(_ correlation: UInt64, on link: Link, timeout: UInt32 = .max) -> RequestTicket {

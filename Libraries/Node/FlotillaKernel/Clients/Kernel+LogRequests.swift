@@ -62,7 +62,6 @@ extension Kernel {
 
     /// Reads an entry of a server's own log, committed or not.
     func readEntry(at index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
-        guard hasRoom(for: ticket) else { return respond(.error(Self.tooManyAnswers), to: ticket) }
         seal(server)
         if let entry = server.table.entry(at: index), index <= server.core.lastIndex {
             return respond(.entryRead(LogEntry(entry)), to: ticket)
@@ -72,11 +71,6 @@ extension Kernel {
         }
         let pending = PendingRead(indexes: [index]) { _, _ in false }
         fetchEntries(for: [WaitingEntryRead(reader: .request(ticket), pending: pending)], of: server)
-    }
-
-    /// Whether the connection of a request takes another answer that may be long.
-    func hasRoom(for ticket: RequestTicket) -> Bool {
-        links[ticket.link].map { !$0.isChoked && $0.unsentBytes < Self.unsentBytesMax } ?? true
     }
 }
 

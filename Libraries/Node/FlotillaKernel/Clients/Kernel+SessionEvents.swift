@@ -8,10 +8,8 @@ extension Kernel {
     /// How many bytes may wait for a session whose client is not connected to the leader, mostly after a change of
     /// leaders.
     private static let waitingBytes = 64 << 10
-    /// How many bytes of events may gather for one connection in a turn.
+    /// A client that is this far behind is disconnected, so that it does not slow its cluster down.
     private static let unsentBytes = 32 << 20
-    /// How many bytes of events may wait for a client that does not read.
-    private static let unreadBytes = 8 << 20
     /// The approximate size of a frame of events.
     private static let frameBytes = 256 << 10
 
@@ -46,7 +44,7 @@ extension Kernel {
     func sendEvents(_ events: [SessionEvents.Event], to session: SessionID, of server: HostedServer) {
         guard server.machine.sessions.contains(session.rawValue) else { return drop(events, of: server) }
         if let id = server.sessions.links[session.rawValue], let link = links[id] {
-            guard link.unsentBytes < Self.unsentBytes, link.unreadEventBytes < Self.unreadBytes else {
+            guard link.unsentBytes < Self.unsentBytes else {
                 // The client must know that it misses events: it connects again, and is told of the gap.
                 close(link)
                 return drop(events, of: server)
@@ -89,7 +87,7 @@ extension Kernel {
             let frame = SessionEvents(server: server.uid, session: session, events: Array(part))
             link.write { $0.writeFrame(.sessionEvents) { frame.encode(into: &$0) } }
         }
-        if link.isChoked { link.unreadEventBytes += events.reduce(0) { $0 + $1.byteCount } }
+        answerRoom.chargeOutput(on: link, to: server.flow)
         server.counters.sessionEvents += UInt64(events.count)
         markDirty(link)
     }

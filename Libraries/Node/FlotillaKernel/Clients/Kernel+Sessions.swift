@@ -35,7 +35,9 @@ extension Kernel {
 
     private func refusalOfSession(by server: HostedServer, on link: LinkID) -> FlotillaError? {
         guard let link = links[link] else { return FlotillaError(.unreachable, "the connection is gone") }
-        if let refusal = refusalOfCommands(by: server, on: link, count: 1, bytes: EntryHeader.byteCount) {
+        if let refusal = refusalOfClients(by: server)
+            ?? refusalForRoom(by: server, on: link, count: 1, bytes: EntryHeader.byteCount)
+        {
             return refusal
         }
         let count = server.machine.sessions.count + server.sessions.waiters.count
@@ -218,7 +220,7 @@ extension Kernel {
     /// - Returns: whether the ends of all these sessions are in the log.
     private func end(_ ids: [UInt64], of server: HostedServer) -> Bool {
         guard !ids.isEmpty else { return true }
-        appendLowPriorityCommands(of: server, all: true)
+        appendAllWaitingCommands(of: server)
         let waiting = server.lowPriority.sessions
         let ready = ids.filter { !waiting.contains($0) }
         guard !ready.isEmpty, case .success(let index) = server.core.propose(count: 1) else { return false }

@@ -2,7 +2,7 @@ import FlotillaConsensus
 
 /// How fast a server's machine applies entries. It decides how many the machine gets at once, and whether it is slow.
 ///
-/// All machines of a node share one thread. So each gets about a millisecond in a turn, and its other entries wait.
+/// All machines of a node share one thread. So each gets about a millisecond at a time, and its other entries wait.
 struct ApplyPace {
     /// After this time a machine gets no more entries in a turn.
     static let turnNanoseconds: UInt64 = 1_000_000
@@ -17,6 +17,8 @@ struct ApplyPace {
     private(set) var entriesPerCall = 1
     /// How many single entries in a row were not timed.
     private var untimed: UInt8 = 0
+    /// The average time of an entry in the last call. Entries that are not timed count as this.
+    private(set) var entryNanoseconds: UInt32 = 0
     private var periodStart: Instant?
     private var periodNanoseconds: UInt64 = 0
     private var periodEntries: UInt64 = 0
@@ -40,6 +42,7 @@ struct ApplyPace {
     mutating func note(entries: Int, nanoseconds: UInt64, isProven: Bool) {
         let fitting = Int(clamping: Self.turnNanoseconds * UInt64(entries) / max(nanoseconds, 1))
         entriesPerCall = max(1, min(fitting, 2 * entriesPerCall, isProven ? 8_192 : 64))
+        entryNanoseconds = UInt32(clamping: nanoseconds / UInt64(max(entries, 1)))
         periodNanoseconds += isProven ? min(nanoseconds, Self.longestProvenCall) : nanoseconds
         periodEntries += UInt64(entries)
     }

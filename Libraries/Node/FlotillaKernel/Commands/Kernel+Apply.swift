@@ -13,7 +13,7 @@ extension Kernel {
     func applyCommitted(_ server: HostedServer) -> Bool {
         guard server.failure == nil, server.hasMachine else { return false }
         let target = lastToApply(of: server)
-        guard server.applied < target, !server.isWaitingToApply else {
+        guard server.applied < target, mayApplyNow(server) else {
             if !server.isPlain { answerReads(of: server) }
             takeSnapshotIfDue(of: server)
             return false
@@ -41,6 +41,8 @@ extension Kernel {
             appliedBytes &+= part.readableBytes
             apply(part, to: server, isAwaited: isAwaited, isCompared: isCompared, effects: &effects)
         }
+        server.counters.loopNanoseconds += spent
+        budget.charge(spent, to: server.flow, now: now)
         if !effects.skipped.isEmpty { noteSkipped(effects.skipped, by: server) }
         if !effects.list.isEmpty { effects = due(effects, of: server, areSkipped: first <= effectsSkippedThrough) }
         applyMark.end(server.uid, through: server.applied)
@@ -49,7 +51,19 @@ extension Kernel {
         if !server.isPlain || !effects.list.isEmpty { followUp(effects, of: server) }
         if isCompared, server.failure == nil { compare(server) }
         takeSnapshotIfDue(of: server)
-        return scheduleApplying(for: server, after: spent, hasMore: server.applied < target && hasMoreToApply(server))
+        return server.applied < target && hasMoreToApply(server)
+    }
+
+    /// Whether there is time to apply entries, and room for their replies. If not, the server waits for that.
+    @inline(__always)
+    private func mayApplyNow(_ server: HostedServer) -> Bool {
+        guard answerRoom.admitsReplies(of: server.flow) else {
+            waitingWork.block(server.flow)
+            return false
+        }
+        if budget.allowsStep(of: server.flow) { return true }
+        budget.wake(server.flow)
+        return false
     }
 
     /// Carries out the effects of applied entries, and does what has waited for these entries.
@@ -77,14 +91,15 @@ extension Kernel {
         var run = readEntries(of: server, from: &next, through: last)
         if first == last, server.pace.skipsTiming() {
             apply(run)
-            return 0
+            return UInt64(server.pace.entryNanoseconds)
         }
         let began = stopwatch()
         var spent: UInt64 = 0
+        let longestRun = server.machine.longestRun
         while next <= last || run.readableBytes > 0, server.failure == nil, spent < ApplyPace.turnNanoseconds {
             if run.readableBytes == 0 { run = readEntries(of: server, from: &next, through: last) }
             let before = server.applied
-            apply(run.readEntries(atMost: server.pace.entriesPerCall))
+            apply(run.readEntries(atMost: min(server.pace.entriesPerCall, longestRun)))
             let taken = stopwatch() - began - spent
             server.pace.note(entries: server.applied - before, nanoseconds: taken, isProven: !server.mayTrap)
             spent += taken

@@ -25,13 +25,16 @@ extension Kernel {
         return server.core.endIndex == nil ? nil : beingDeleted(server)
     }
 
-    func refusalOfCommands(
-        by server: HostedServer, on link: Link, count: Int, bytes: Int
-    ) -> FlotillaError? {
+    /// Why a server takes no commands, whether there is room or not; `nil` if it does.
+    func refusalOfCommands(by server: HostedServer) -> FlotillaError? {
+        refusalOfClients(by: server) ?? (isVersionKnown(to: server) ? nil : versionIsUnknown(server))
+    }
+
+    /// Why a server takes neither commands nor new sessions; `nil` if it does.
+    func refusalOfClients(by server: HostedServer) -> FlotillaError? {
         if server.core.role == .leader, let refusal = refusalOfHalted(server) { return refusal }
         if let refusal = refusalOfEntries(by: server) { return refusal }
-        if isStopping { return FlotillaError(.shuttingDown, "node \(identity.name) is stopping") }
-        return refusalForRoom(by: server, on: link, count: count, bytes: bytes)
+        return isStopping ? FlotillaError(.shuttingDown, "node \(identity.name) is stopping") : nil
     }
 
     /// The error for commands that a new leader can't check yet. Clients send them again.
@@ -55,7 +58,7 @@ extension Kernel {
             && server.core.configuration.voters.count > 1
     }
 
-    private func refusalForRoom(by server: HostedServer, on link: Link, count: Int, bytes: Int) -> FlotillaError? {
+    func refusalForRoom(by server: HostedServer, on link: Link, count: Int, bytes: Int) -> FlotillaError? {
         if link.openCommands + count > Limits.openCommandsPerConnection {
             return FlotillaError(
                 .busy, "more than \(Limits.openCommandsPerConnection) commands are open on this connection")

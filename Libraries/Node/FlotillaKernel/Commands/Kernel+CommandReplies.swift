@@ -74,6 +74,7 @@ extension Kernel {
                     link.openCommandBytes -= next.bytes
                 }
             }
+            answerRoom.chargeOutput(on: link, to: server.flow)
             markDirty(link)
         }
     }

@@ -23,24 +23,19 @@ extension Kernel {
             let error = FlotillaError(.unknownServer, "node \(identity.name) hosts no server \(uid)")
             return try refuse(items, count: count, server: uid, error, on: link)
         }
-        if let refusal = refusalOfCommands(by: server, on: link, count: count, bytes: items.readableBytes)
-            ?? (isVersionKnown(to: server) ? nil : versionIsUnknown(server))
+        if let refusal = refusalOfCommands(by: server)
+            ?? refusalForRoom(by: server, on: link, count: count, bytes: items.readableBytes)
         {
+            // The client sends commands again in the order in which they are rejected.
+            if refusal.code != .busy { reject(server.delayed.takeAll(), by: server, refusal) }
             server.counters.rejectedCommands += UInt64(count)
             if refusal.code == .busy { server.counters.busyRejections += UInt64(count) }
             return try refuse(items, count: count, server: uid, refusal, on: link)
         }
         // Even if an item is broken: those before it are appended.
         markDirty(server)
-        guard priority == .normal else {
-            guard count > 0 else { return }
-            link.openCommands += count
-            link.openCommandBytes += items.readableBytes
-            memoryBytes += items.readableBytes
-            return server.lowPriority.append(
-                LowPriorityCommands.Batch(link: link, items: items, count: count, bytes: items.readableBytes))
-        }
-        _ = try appendCommands(items, count: count, for: server, from: link)
+        guard priority == .normal else { return hold(items, count: count, from: link, in: &server.lowPriority) }
+        try appendOrDelay(items, count: count, for: server, from: link)
     }
 
     /// The server with this identity. The one that the connection used last is found without a look-up.

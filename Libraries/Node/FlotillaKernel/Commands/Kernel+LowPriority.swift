@@ -18,35 +18,14 @@ extension Kernel {
         if let refusal = refusalOfEntries(by: server) ?? refusalOfHalted(server) {
             // If the transfer fails, this leader goes on with them.
             if refusal.code == .transferring { return false }
-            rejectLowPriorityCommands(of: server, refusal)
+            reject(server.lowPriority.takeAll(), by: server, refusal)
             return false
         }
         // These commands were accepted, so they are not rejected now: housekeeping notices when there is room again.
         guard hasRoomForLowPriority, isVersionKnown(to: server),
             !isAnyPeerFull || refusalForFullMembers(of: server) == nil
         else { return false }
-        var budget = all ? Int.max : Self.lowPriorityPerTurn
-        while budget > 0, let batch = server.lowPriority.first {
-            let count = min(budget, batch.count)
-            budget -= count
-            batch.link.openCommands -= count
-            let before = batch.link.openCommandBytes
-            do {
-                let appended = try appendCommands(batch.items, count: count, for: server, from: batch.link)
-                // Behind the last command a frame may have fields of a later version.
-                let bytes = count == batch.count ? batch.bytes : appended
-                // While they waited, each was counted together with the header of its item.
-                batch.link.openCommandBytes -= bytes
-                memoryBytes -= bytes
-                server.lowPriority.removeFromFirst(count, bytes: bytes)
-            } catch {
-                batch.link.openCommandBytes = before - batch.bytes
-                batch.link.openCommands -= batch.count - count
-                memoryBytes -= batch.bytes
-                server.lowPriority.removeFromFirst(batch.count, bytes: batch.items.readableBytes)
-                refuseConnection(batch.link, FlotillaError(.refused, error.description), sendsError: true)
-            }
-        }
+        append(all ? .max : Self.lowPriorityPerTurn, from: \.lowPriority, of: server)
         return !server.lowPriority.isEmpty
     }
 
@@ -62,17 +41,5 @@ extension Kernel {
     /// Tries again to append commands that have waited for room.
     func checkLowPriorityCommands() {
         for server in trackedServers where !server.isDeleted && !server.lowPriority.isEmpty { markDirty(server) }
-    }
-
-    /// Rejects the commands of low priority that were not appended.
-    func rejectLowPriorityCommands(of server: HostedServer, _ error: FlotillaError) {
-        for batch in server.lowPriority.takeAll() {
-            batch.link.openCommands -= batch.count
-            batch.link.openCommandBytes -= batch.bytes
-            memoryBytes -= batch.bytes
-            server.counters.rejectedCommands += UInt64(batch.count)
-            // An item that can't be read has no correlation to reject.
-            try? refuse(batch.items, count: batch.count, server: server.uid, error, on: batch.link)
-        }
     }
 }

@@ -27,7 +27,7 @@ extension Kernel {
             return link
         }
         let link = links.add(.unidentified(dialled: peer), caller, now: now)
-        let hello = Hello(role: .peer(identity, .log, start), features: Hello.fleetFeature)
+        let hello = Hello(role: .peer(identity, .log, start), features: Hello.nodeFeatures)
         link.write { $0.writeFrame(.hello) { hello.encode(into: &$0) } }
         markDirty(link)
         return link
@@ -60,7 +60,14 @@ extension Kernel {
             let header = try buffer.withUnsafeReadableBytes { (bytes) throws(WireError) in
                 try FrameHeader.load(from: bytes, limit: limit)
             }
-            guard let header, buffer.readableBytes >= header.frameLength else { return }
+            guard let header else { return }
+            guard buffer.readableBytes >= header.frameLength else {
+                // A long frame may take seconds to arrive.
+                if let peer = link.peer, let type = FrameType(rawValue: header.type) {
+                    noteSignOfLife(of: peer, type, on: link, isWhole: false)
+                }
+                return
+            }
             guard let body = buffer.getSlice(at: buffer.readerIndex + FrameHeader.byteCount, length: header.bodyLength)
             else { return }
             buffer.moveReaderIndex(forwardBy: header.frameLength)
@@ -118,6 +125,7 @@ extension Kernel {
         if let refusal = refusalOfSpeaker(of: link, saying: hello.role) {
             return refuseConnection(link, refusal, sendsError: true)
         }
+        link.features = hello.features
         switch hello.role {
         case .client where dialled == nil:
             link.role = clientRole(of: link)
@@ -136,7 +144,7 @@ extension Kernel {
     }
 
     private func welcome(_ link: Link, _ role: Hello.Role, correlation: UInt64) {
-        let hello = Hello(role: role, features: Hello.fleetFeature)
+        let hello = Hello(role: role, features: Hello.nodeFeatures)
         link.write { $0.writeFrame(.welcome, correlation: correlation) { hello.encode(into: &$0) } }
         markDirty(link)
     }
@@ -159,6 +167,13 @@ extension Kernel {
         switch type {
         case .commands: try receiveCommands(body, on: link)
         case .queries: try receiveQueries(body, on: link)
+        case .readLog where Self.wantsNoEntries(body):
+            guard case .archive(.readLog(let uid, let index, _))? = try request(type, header, body, on: link) else {
+                return
+            }
+            withServer(uid, link, header.correlation) {
+                holdLog(from: index, of: $0, ticket(header.correlation, on: link))
+            }
         case .startCluster, .transferLeadership, .triggerElection, .changeMembers, .deleteCluster, .controlServer,
             .startSingleServer, .restoreServer, .meetNode, .forgetNode, .approveVersions, .rebuildNode, .markNode,
             .drainNode, .controlServerByUID, .approveFormatLevel:
@@ -192,7 +207,7 @@ extension Kernel {
             counters.unknownFrames += 1
             return
         }
-        noteSignOfLife(of: peer, type)
+        noteSignOfLife(of: peer, type, on: link, isWhole: true)
         if type.isConsensus {
             // Servers learn that a node is down when that happens, and once only. If they took a message from a leader
             // there afterwards, they would follow it for ever. What is dropped here is sent again once both sides are
@@ -210,9 +225,12 @@ extension Kernel {
     private func receive(_ message: PeerMessage, correlation: UInt64, from peer: Peer, on link: Link) {
         switch message {
         case .ping(let ping):
+            peer.pings.received(ping: ping.sequence)
             write(.pong(self.ping(for: peer, sequence: ping.sequence)), to: link)
             receive(ping, from: peer)
-        case .pong(let ping): receive(ping, from: peer)
+        case .pong(let ping):
+            peer.pings.received(pong: ping.sequence)
+            receive(ping, from: peer)
         case .leaderships(let page): receive(page, from: peer)
         case .serverStopped(let servers):
             let stopped = Set(servers)

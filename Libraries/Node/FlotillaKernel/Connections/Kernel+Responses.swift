@@ -14,6 +14,13 @@ extension Kernel {
         respond(response, to: link, correlation: ticket.correlation)
     }
 
+    /// Answers a request with something long that a server has read.
+    func respond(_ response: ClientResponse, from server: HostedServer, to ticket: RequestTicket) {
+        guard let link = links[ticket.link] else { return }
+        respond(response, to: link, correlation: ticket.correlation)
+        answerRoom.chargeOutput(on: link, to: server.flow)
+    }
+
     /// Gives one answer to all requests that were taken from a `WaitList`.
     func respond<Awaited>(_ response: @autoclosure () -> ClientResponse, to waiters: [WaitList<Awaited>.Waiter]) {
         for waiter in waiters { respond(response(), to: waiter.ticket) }

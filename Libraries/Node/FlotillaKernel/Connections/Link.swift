@@ -63,18 +63,26 @@ public final class Link {
     private static let keptBytesMax = 512 << 10
     /// The frame at the end of `tail` while more results may be added to it. Its header has no length yet.
     private var results: OpenResults?
-    /// Whether the socket takes no more, because the other side does not read. Set by the owner.
-    public var isChoked = false {
-        didSet {
-            guard !isChoked else { return }
-            unreadEventBytes = 0
-            unreadBytes = 0
-        }
+    /// The length of `complete`.
+    private var completeBytes = 0
+    /// How many bytes the owner holds because the socket has not taken them.
+    private(set) var backlog = 0
+    /// How many bytes were handed to the owner since it has reported that.
+    private var handedBytes = 0
+    /// Since when the socket has taken nothing of the backlog.
+    private var stalledSince: Instant?
+    var account = AnswerRoom.Account()
+    /// Whether the kernel still has the connection.
+    fileprivate(set) var isOpen = true
+    /// The features in the hello of the other side.
+    var features: UInt64 = 0
+
+    /// Whether so much is unsent that no more answers are made for this connection. An owner that does not call
+    /// `Kernel.socketHolds` may set it.
+    public var isChoked: Bool {
+        get { unsentBytes >= AnswerRoom.connectionBytes }
+        set { backlog = newValue ? AnswerRoom.connectionBytes : 0 }
     }
-    /// How many bytes were handed to the socket since it is choked.
-    private var unreadBytes = 0
-    /// How many bytes of session events were written since the socket is choked.
-    var unreadEventBytes = 0
     /// Whether the link waits for `drain`, in `Kernel.output.links` or with the owner.
     var isDirty = false
 
@@ -131,6 +139,7 @@ public final class Link {
         } else {
             sealTail()
             complete.append(slice)
+            completeBytes += slice.readableBytes
         }
     }
 
@@ -184,19 +193,31 @@ public final class Link {
     private func sealTail() {
         guard tail.readableBytes > 0 else { return }
         complete.append(tail)
+        completeBytes += tail.readableBytes
         tail = ByteBuffer()
     }
 
-    /// How many bytes wait to be handed to the socket.
-    var unsentBytes: Int { complete.reduce(tail.readableBytes) { $0 + $1.readableBytes } }
-    /// How many bytes the other side has not read, as far as this one knows: also those handed to the socket since it
-    /// is choked.
-    var waitingBytes: Int { unsentBytes + unreadBytes }
+    /// How many bytes the socket has not taken yet.
+    var unsentBytes: Int { backlog + completeBytes + tail.readableBytes }
+
+    /// Whether a flow may add an answer. Requests about the node don't wait behind a client's own bulk reads.
+    func hasRoom(for flow: Int) -> Bool {
+        flow == TurnBudget.nodeFlow ? unsentBytes < 8 * AnswerRoom.connectionBytes : !isChoked
+    }
+
+    func noteBacklog(_ bytes: Int, at now: Instant) {
+        stalledSince = bytes == 0 ? nil : bytes < backlog + handedBytes ? now : stalledSince ?? now
+        (backlog, handedBytes) = (bytes, 0)
+    }
+
+    /// Whether bytes wait, and the socket has taken none for some time.
+    func isStalled(for time: Duration, at now: Instant) -> Bool { stalledSince.map { $0 + time <= now } ?? false }
 
     /// Hands all that waits to `send`, in order.
     public func drain(_ send: (ByteBuffer) -> Void) {
         closeResults()
-        if isChoked { unreadBytes = waitingBytes }
+        handedBytes += completeBytes + tail.readableBytes
+        completeBytes = 0
         for buffer in complete { send(buffer) }
         complete.removeAll(keepingCapacity: true)
         if tail.readableBytes > 0 {
@@ -241,6 +262,7 @@ struct LinkTable {
 
     mutating func remove(_ id: LinkID) -> Link? {
         guard let link = self[id] else { return nil }
+        link.isOpen = false
         slots[id.slot] = nil
         free.append(id.slot)
         return link

@@ -86,7 +86,7 @@ extension Kernel {
     }
 
     func send(_ message: ConsensusMessage, from server: HostedServer, to uid: ServerUID) {
-        guard let link = server.link(to: uid) else { return }
+        guard let link = server.peer(of: uid)?.link else { return }
         let address = ConsensusAddress(cluster: server.clusterID, sender: server.uid, target: uid)
         if case .appendEntries(let append) = message, append.count > 0 {
             server.counters.appendsSent += 1
@@ -181,13 +181,13 @@ extension Kernel {
 }
 
 extension HostedServer {
-    /// The connection to the node of another server.
+    /// The node of another server.
     @inline(__always)
-    fileprivate func link(to uid: ServerUID) -> Link? {
+    func peer(of uid: ServerUID) -> Peer? {
         for position in members.indices where members[position].uid == uid && members[position].peer != nil {
-            return members[position].peer?.link
+            return members[position].peer
         }
-        return unknownSenders[uid]?.link
+        return unknownSenders[uid]
     }
 
     /// Remembers the node of a sender that is not among the members, so that it can be answered.

@@ -6,11 +6,11 @@ extension Kernel {
         let ticket = ticket(correlation, on: link)
         switch request {
         case .findCluster(let name, let size): findCluster(name, size: min(Int(size), Limits.members), ticket)
-        case .listServers(let name): respond(.fleet(.servers(servers(after: name))), to: ticket)
+        case .listServers(let name): list(for: ticket) { .fleet(.servers($0.servers(after: name))) }
         case .inspectCluster(let name, let cluster):
             let isDeleted = cluster.map { deletions.end(of: $0) != nil } ?? false
             respond(.fleet(.servers(ServerPage(servers: servers(named: name), isDeleted: isDeleted))), to: ticket)
-        case .readRoster: respond(.fleet(.roster(roster)), to: ticket)
+        case .readRoster: list(for: ticket) { .fleet(.roster($0.roster)) }
         case .markNode(let node, let mark, let count): markNode(node, mark, count: count, ticket)
         case .drainNode(let isDrained):
             setDrained(isDrained)

@@ -19,7 +19,13 @@ extension Kernel {
     }
 
     /// Answers a client's command to the aux state.
-    func answerAux(_ command: ByteBuffer, waits: Bool, of server: HostedServer, _ ticket: RequestTicket) {
+    func serveAux(_ command: ByteBuffer, waits: Bool, of server: HostedServer, _ ticket: RequestTicket) {
+        serve(ticket, by: server, bytes: command.readableBytes) {
+            $0.answerAux(command, waits: waits, of: server, ticket)
+        }
+    }
+
+    private func answerAux(_ command: ByteBuffer, waits: Bool, of server: HostedServer, _ ticket: RequestTicket) {
         // Without the machine's state there is no aux state either: it comes with the restored machine.
         if let refusal = refusalOfAnswers(by: server) { return respond(.error(refusal), to: ticket) }
         server.counters.auxCommands += 1

@@ -17,7 +17,7 @@ extension Kernel {
         server.monitors.unappendedEvents.removeAll()
         // The end of a session comes after all that it has asked for, also with low priority.
         if events.contains(where: { if case .down = $0 { true } else { false } }) {
-            appendLowPriorityCommands(of: server, all: true)
+            appendAllWaitingCommands(of: server)
         }
         for event in events {
             guard let kind = event.entryKind, case .success(let index) = server.core.propose(count: 1) else { continue }

@@ -45,38 +45,37 @@ extension Kernel {
     }
 
     /// What a machine has made of a query on the spare thread.
-    enum SpareAnswer {
-        case answer(ByteBuffer)
-        case needs(PendingRead)
-        case unreadable
-        case trapped
-        /// The answers before it were too long already.
-        case notAsked
+    struct SpareAnswer {
+        var evaluation: Evaluation
+        var bytes = ByteBuffer()
     }
 
-    /// Has an application's machine answer the queries of a frame on the spare thread; `nil` for any other machine.
+    /// Has an application's machine answer the next queries on the spare thread, as many as fit into a step; `nil` for any
+    /// other machine.
     func spareAnswers(
-        to frame: ByteBuffer, at context: QueryContext, of server: HostedServer
+        to queries: QueryBatch.Cursor, at context: QueryContext, of server: HostedServer, _ timer: StepTimer
     ) -> ArraySlice<SpareAnswer>? {
-        guard server.mayTrap, survives != nil else { return nil }
-        var queries: [ByteBuffer] = []
-        // It was decoded before without an error, so it can't throw now.
-        _ = try? QueryBatch.decode(frame) { _, query, _ in queries.append(query) }
-        var answers = [SpareAnswer](repeating: .notAsked, count: queries.count)
-        var bytes = 0
-        let found = trapping(among: queries, of: server) { machine, position, query in
-            guard bytes < Self.unsentBytesMax else { return }
-            var answer = ByteBuffer()
-            let result: SpareAnswer
-            do {
-                result = try machine.answer(query, at: context, into: &answer).map { .needs($0) } ?? .answer(answer)
-            } catch {
-                result = .unreadable
+        guard server.mayTrap, let survives else { return nil }
+        var answers: [SpareAnswer] = []
+        let hasSurvived = survives { [machine = server.machine, stopwatch] in
+            var (rest, timer, bytes) = (queries, timer, 0)
+            while let query = rest.next()?.query {
+                var answer = SpareAnswer(evaluation: .answered)
+                do {
+                    let pending = try machine.answer(query, at: context, into: &answer.bytes)
+                    if let pending { answer.evaluation = .needs(pending) }
+                } catch {
+                    answer.evaluation = .unreadable
+                }
+                answers.append(answer)
+                bytes += answer.bytes.readableBytes
+                if bytes >= AnswerRoom.connectionBytes || timer.isOver(by: stopwatch) { return }
             }
-            answers[position] = result
-            bytes += answer.readableBytes
         }
-        for position in found { answers[position] = .trapped }
+        if !hasSurvived {
+            answers.append(SpareAnswer(evaluation: .trapped))
+            output.events.append(.trapCaught(server.creation.id))
+        }
         return answers[...]
     }
 

@@ -11,6 +11,8 @@ extension Kernel {
     /// The pause after a list, for each cluster in it. Without a pause, long lists would delay the elections that make
     /// the digests differ, and so cause more lists. The answer to another node's list does not wait.
     private static let pausePerCluster = Duration.microseconds(200)
+    /// A list of so many clusters fits into one packet, so it can't fill a link.
+    private static let shortListMax = 20
 
     /// Compares the digest of a ping with this node's own.
     ///
@@ -36,9 +38,10 @@ extension Kernel {
         exchangeLeadershipsIfDue(with: peer)
     }
 
-    /// Starts an exchange that is needed, if the pause has ended.
+    /// Starts an exchange that is needed, if the pause has ended and no long list is still on its way.
     func exchangeLeadershipsIfDue(with peer: Peer) {
         guard peer.needsLeaderships, peer.nextLeaderships <= now else { return }
+        if let last = peer.lastLeaderships, !peer.pings.hasPassed(last) { return }
         peer.needsLeaderships = false
         peer.digestMismatches = 0
         sendLeaderships(to: peer, wantsAnswer: true)
@@ -50,6 +53,7 @@ extension Kernel {
         peer.counters.leadershipLists += 1
         var rest = peer.allSharedServers[...]
         peer.nextLeaderships = now + Self.pausePerCluster * rest.count
+        if rest.count > Self.shortListMax { peer.lastLeaderships = peer.pings.mark }
         repeat {
             let page = rest.prefix(Limits.clustersPerPage)
             rest = rest.dropFirst(page.count)

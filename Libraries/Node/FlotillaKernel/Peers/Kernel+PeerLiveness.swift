@@ -148,12 +148,17 @@ extension Kernel {
         wentDown(peer, reason: "it is stopping")
     }
 
-    /// A frame has come from a node. Any frame is a sign of life.
-    func noteSignOfLife(of peer: Peer, _ type: FrameType) {
-        peer.detector.heard(at: now, isRegular: type == .pong)
+    /// A frame, or a part of one, has come from a node. Any byte is a sign of life.
+    func noteSignOfLife(of peer: Peer, _ type: FrameType, on link: Link, isWhole: Bool) {
+        peer.detector.heard(at: now, isRegular: isWhole && type == .pong)
         switch type {
         // A ping may wait for long behind many entries. The acknowledgements of those are answers as well.
         case .pong, .appendReply, .voteReply, .readRoundReply, .readIndexReply: peer.lastAnswer = now
+        // Its answers may wait behind its own bulk data. It sends that only to nodes that it hears.
+        case .appendEntries, .snapshotPart, .entriesReply, .forwardedCommand:
+            guard peer.isUp, peer.link === link else { break }
+            peer.lastAnswer = now
+            peer.pings.receivedBulk()
         default: break
         }
         if !peer.isUp, peer.link != nil, !peer.isLeaving, answers(peer) { becameUp(peer) }
@@ -209,8 +214,9 @@ extension Kernel {
 
     private func sendPing(to peer: Peer, on link: Link) {
         peer.nextPing = now + configuration.pingInterval
-        peer.pingSequence += 1
-        write(.ping(ping(for: peer, sequence: peer.pingSequence)), to: link)
+        let next = peer.pings.next()
+        write(.ping(ping(for: peer, sequence: next.ping)), to: link)
+        if let sequence = next.pong { write(.pong(ping(for: peer, sequence: sequence)), to: link) }
     }
 
     /// The contents of a ping, and of the answer to one: the state of this node, and the digest of the clusters that

@@ -42,7 +42,13 @@ final class Peer {
     /// receive.
     var lastAnswer: Instant
     var nextPing: Instant
-    var pingSequence: UInt64 = 0
+    var pings = PingExchange()
+
+    // MARK: Bulk data
+
+    var window: SendWindow
+    var fetches = FetchTurns()
+    var repairReplies = RepairReplies()
 
     // MARK: Dialling
 
@@ -117,6 +123,8 @@ final class Peer {
     /// Whether the lists of clusters are to be exchanged, and the earliest time for that.
     var needsLeaderships = false
     var nextLeaderships = Instant(nanoseconds: 0)
+    /// The end of the last long list.
+    var lastLeaderships: PingExchange.Mark?
     /// The servers in the pages of the other node's list that have come so far. Empty between two lists.
     var listed: Set<ServerUID> = []
 
@@ -128,6 +136,7 @@ final class Peer {
         detector = FailureDetector(
             floor: configuration.suspicionFloor, ceiling: configuration.suspicionCeiling,
             interval: configuration.pingInterval, now: now)
+        window = SendWindow(limit: configuration.sendWindowBytes)
         nextDial = now
         nextPing = now
         nextNamesakeCheck = now

@@ -45,9 +45,6 @@ extension Kernel {
     ) {
         guard let link = links[query.link] else { return }
         markDirty(link)
-        guard link.waitingBytes < Self.unsentBytesMax else {
-            return reject([query.correlation], server: server.uid, Self.tooManyAnswers, on: link)
-        }
         var isAnswered = false
         writeAnswer(query.correlation, at: query.context, from: server, to: link) { buffer in
             isAnswered = pending.finish(entries, &buffer)
@@ -73,7 +70,7 @@ extension Kernel {
         again.context = queryContext(of: server)
         switch evaluate(query.query, query.correlation, at: again.context, in: server, for: link) {
         case .answered: break
-        case .unreadable: reject([query.correlation], server: server.uid, unreadableQuery(server), on: link)
+        case .unreadable, .trapped: reject([query.correlation], server: server.uid, unreadableQuery(server), on: link)
         case .needs(let pending):
             let read = WaitingEntryRead(reader: .query(again), pending: pending)
             if !finishFromMemory(read, of: server) { fetchEntries(for: [read], of: server) }

@@ -134,6 +134,7 @@ extension Kernel {
     /// Refuses queries that have waited too long. A client that still wants an answer asks again.
     func checkWaitingQueries() {
         for server in trackedServers where !server.isDeleted && server.reads.count > 0 {
+            unparkLateQueries(of: server)
             for ticket in server.reads.takeLate(now) {
                 let reason =
                     ticket.after.map { "\(server.creation.id) has not applied entry \($0.index) in time" }
@@ -148,129 +149,9 @@ extension Kernel {
     /// Answers the queries whose index is applied.
     func answerReads(of server: HostedServer) {
         if !server.applyWaiters.isEmpty { answerApplyWaiters(of: server) }
+        if server.reads.hasParked(checkedBefore: server.applied) { rechecks.add(server.flow) }
         guard !server.reads.isEmpty else { return }
-        for ticket in server.reads.takeReady(through: server.applied) {
-            if ticket.isForLeader, server.core.role != .leader {
-                refuse(ticket, of: server, notLeader(server))
-            } else {
-                answer(ticket, from: server)
-            }
-        }
-    }
-
-    private func answer(_ ticket: WaitingReads.Ticket, from server: HostedServer) {
-        if let look = ticket.look { return look(.success((server.machine, queryContext(of: server)))) }
-        guard let link = links[ticket.link] else { return }
-        if let correlation = ticket.aux {
-            return answerAux(ticket.body, waits: true, of: server, self.ticket(correlation, on: link, timeout: 0))
-        }
-        if let contradiction = ticket.after.flatMap({ contradiction(of: $0, in: server) }) {
-            // With `overwritten` the client would ask again, but the entry that it waits for never comes.
-            return refuse(ticket, of: server, FlotillaError(.invalidArgument, contradiction.message))
-        }
-        let context = queryContext(of: server)
-        var unreadable: [UInt64] = []
-        var unsent: [UInt64] = []
-        var waiting: [WaitingEntryRead] = []
-        var trapping: [UInt64] = []
-        var spare = spareAnswers(to: ticket.body, at: context, of: server)
-        // It was decoded before without an error, so it can't throw now.
-        _ = try? QueryBatch.decode(ticket.body) { correlation, query, _ in
-            guard link.waitingBytes < Self.unsentBytesMax else { return unsent.append(correlation) }
-            let evaluation: Evaluation
-            switch spare?.popFirst() {
-            case nil: evaluation = evaluate(query, correlation, at: context, in: server, for: link)
-            case .answer(let answer)?:
-                return writeAnswer(correlation, at: context, from: server, to: link) { buffer in
-                    buffer.writeImmutableBuffer(answer)
-                    return true
-                }
-            case .needs(let pending)?: evaluation = .needs(pending)
-            case .unreadable?: evaluation = .unreadable
-            case .trapped?: return trapping.append(correlation)
-            case .notAsked?: return unsent.append(correlation)
-            }
-            switch evaluation {
-            case .answered: break
-            case .unreadable: unreadable.append(correlation)
-            case .needs(let pending):
-                let asked = WaitingEntryRead.Query(
-                    link: link.id, correlation: correlation, query: query, context: context)
-                let read = WaitingEntryRead(reader: .query(asked), pending: pending)
-                if !finishFromMemory(read, of: server) { waiting.append(read) }
-            }
-        }
-        markDirty(link)
-        reject(unsent, server: server.uid, Self.tooManyAnswers, on: link)
-        reject(unreadable, server: server.uid, unreadableQuery(server), on: link)
-        if !trapping.isEmpty { reject(trapping, server: server.uid, trapped(server, on: "query"), on: link) }
-        fetchEntries(for: waiting, of: server)
-    }
-
-    /// How many bytes of answers may gather for one connection in a turn.
-    static let unsentBytesMax = 32 << 20
-    static let tooManyAnswers = FlotillaError(.busy, "too many answers wait to be read")
-
-    func unreadableQuery(_ server: HostedServer) -> FlotillaError {
-        FlotillaError(.malformed, "the machine of \(server.creation.id) can't read this query")
-    }
-
-    func queryContext(of server: HostedServer) -> QueryContext {
-        QueryContext(index: server.applied, term: server.appliedTerm, machineVersion: server.machineVersion)
-    }
-
-    /// What has come of evaluating a query.
-    enum Evaluation {
-        case answered
-        /// The machine can't read the query.
-        case unreadable
-        case needs(PendingRead)
-    }
-
-    /// Has the machine answer a query, or say which entries it needs for that.
-    func evaluate(
-        _ query: ByteBuffer, _ correlation: UInt64, at context: QueryContext, in server: HostedServer, for link: Link
-    ) -> Evaluation {
-        var outcome = Evaluation.answered
-        writeAnswer(correlation, at: context, from: server, to: link) { buffer in
-            do {
-                guard let pending = try server.machine.answer(query, at: context, into: &buffer) else { return true }
-                outcome = .needs(pending)
-            } catch { outcome = .unreadable }
-            return false
-        }
-        return outcome
-    }
-
-    /// The longest answer. It may contain what the longest command has put, with more fields around that.
-    private static let answerBytesMax = Limits.commandBytesMax + 4_096
-
-    /// Appends the answer to one query, if `write` returns `true`. Answers are appended one by one, so that a long
-    /// frame is closed in time. An answer that is too long for any frame is rejected.
-    func writeAnswer(
-        _ correlation: UInt64, at context: QueryContext, from server: HostedServer, to link: Link,
-        _ write: (inout ByteBuffer) -> Bool
-    ) {
-        var excess: Int?
-        link.writeResults(.answers, server: server.uid, term: server.core.term) { buffer in
-            let start = buffer.writerIndex
-            buffer.writeMultipleIntegers(correlation, context.index.rawValue, UInt32(0), endianness: .little)
-            guard write(&buffer) else {
-                buffer.moveWriterIndex(to: start)
-                return 0
-            }
-            let length = buffer.writerIndex - start - ResultBatch.itemByteCount
-            guard length <= Self.answerBytesMax else {
-                excess = length
-                buffer.moveWriterIndex(to: start)
-                return 0
-            }
-            buffer.setInteger(UInt32(length), at: start + 16, endianness: .little)
-            return 1
-        }
-        guard let excess else { return }
-        let reason = "the answer has \(excess) bytes, the limit is \(Self.answerBytesMax)"
-        reject([correlation], server: server.uid, FlotillaError(.tooLarge, reason), on: link)
+        for ticket in server.reads.takeReady(through: server.applied) { answer(ticket, from: server) }
     }
 
     func refuse(_ ticket: WaitingReads.Ticket, of server: HostedServer, _ error: FlotillaError) {
@@ -288,10 +169,8 @@ extension Kernel {
         if let look = ticket.look { return look(.failure(error)) }
         guard let link = links[ticket.link] else { return }
         if let correlation = ticket.aux { return respond(.error(error), to: link, correlation: correlation) }
-        var correlations: [UInt64] = []
-        // It was decoded before it became a ticket, so it can't throw now.
-        _ = try? QueryBatch.decode(ticket.body) { correlation, _, _ in correlations.append(correlation) }
-        reject(correlations, server: server, error, on: link)
+        var queries = QueryBatch.Cursor(verified: ticket.body)
+        reject(queries.takeCorrelations(), server: server, error, on: link)
     }
 }
 
@@ -299,16 +178,19 @@ extension WaitingReads.Ticket {
     /// One ticket for each query, since each may wait for another entry.
     fileprivate func parts() throws(WireError) -> [WaitingReads.Ticket] {
         var parts: [WaitingReads.Ticket] = []
-        _ = try QueryBatch.decode(body) { correlation, query, entry in
-            var part = self
-            part.after = entry
-            part.body = ByteBuffer()
-            // The target and the consistency were read from the whole frame; nothing reads them here.
-            QueryBatch.begin(target: .none, consistency: .local, into: &part.body)
-            QueryBatch.append(correlation: correlation, into: &part.body) { $0.writeImmutableBuffer(query) }
-            QueryBatch.setCount(1, from: 0, in: &part.body)
-            parts.append(part)
-        }
+        _ = try QueryBatch.decode(body) { parts.append(part($1, correlation: $0, after: $2)) }
         return parts
+    }
+
+    /// The same ticket with a single query.
+    func part(_ query: ByteBuffer, correlation: UInt64, after entry: AppliedEntry?) -> WaitingReads.Ticket {
+        var part = self
+        part.after = entry
+        part.body = ByteBuffer()
+        // The target and the consistency were read from the whole frame; nothing reads them here.
+        QueryBatch.begin(target: .none, consistency: .local, into: &part.body)
+        QueryBatch.append(correlation: correlation, into: &part.body) { $0.writeImmutableBuffer(query) }
+        QueryBatch.setCount(1, from: 0, in: &part.body)
+        return part
     }
 }

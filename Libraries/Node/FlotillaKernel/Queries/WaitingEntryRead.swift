@@ -34,6 +34,21 @@ struct WaitingEntryRead {
     var entries: [ByteBuffer?] = []
     var isInMemory: [Bool] = []
 
+    /// The connection of the client that waits; `nil` for a machine.
+    var link: LinkID? {
+        switch reader {
+        case .query(let query): query.link
+        case .aux(let ticket), .request(let ticket): ticket.link
+        case .machine: nil
+        }
+    }
+
+    /// About how much memory it holds while it waits. A machine mostly keeps a key for each entry.
+    var estimatedBytes: Int {
+        let query = if case .query(let query) = reader { query.query.readableBytes } else { 0 }
+        return AnswerRoom.requestBytes + query + 64 * pending.indexes.count
+    }
+
     var isOfQuery: Bool { if case .query = reader { true } else { false } }
 
     /// The same read from the beginning.

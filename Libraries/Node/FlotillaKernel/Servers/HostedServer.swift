@@ -27,8 +27,6 @@ package final class HostedServer {
     var isTracked = false
     /// Whether it is in the kernel's `unrecordedServers`.
     var isUnrecorded = false
-    /// Whether it is in the kernel's `slowServers`, and applies nothing until its turn comes.
-    var isWaitingToApply = false
     /// The last value of `core.isRemoved` that the kernel has acted on.
     var isRemovalHandled = false
     /// Whether `members` has any. Applying asks that, and need not fetch the array from memory.
@@ -129,8 +127,10 @@ package final class HostedServer {
     /// Commands that are applied, and to which the machine replies later.
     var lateReplies = LateReplies() { didSet { isPlain = false } }
     /// Commands of low priority that are not in the log yet.
-    var lowPriority = LowPriorityCommands() { didSet { isPlain = false } }
-    var reads = WaitingReads() { didSet { isPlain = false } }
+    var lowPriority = WaitingCommands() { didSet { isPlain = false } }
+    /// Commands of normal priority that wait for time on the event loop, or for the disk.
+    var delayed = WaitingCommands() { didSet { isPlain = false } }
+    var reads: WaitingReads { didSet { isPlain = false } }
     /// What this server knows of the clients of its sessions.
     var sessions = SessionClients() { didSet { isPlain = false } }
     /// Requests that wait until an entry is applied.
@@ -189,8 +189,9 @@ package final class HostedServer {
 
     init(
         slot: Int, creation: ServerCreation, core: RaftServer, table: MemoryTable, machine: HostedMachine,
-        storage: ServerStorage, restart: RestartPoint, storagePolicy: StoragePolicy
+        storage: ServerStorage, restart: RestartPoint, storagePolicy: StoragePolicy, answerRoom: AnswerRoom
     ) {
+        reads = WaitingReads(flow: Self.flow(ofSlot: slot), room: answerRoom)
         self.storagePolicy = storagePolicy
         self.slot = slot
         self.creation = creation
@@ -239,10 +240,10 @@ package final class HostedServer {
         return MemoryRange(start, bytes: core + RaftServer.replicationBytes - start)
     }
 
-    /// The memory of those that each command needs besides. They end with the first six counters.
+    /// The memory of those that each command needs besides. They end with the first seven counters.
     var memoryOfCommands: MemoryRange {
         let start = withUnsafePointer(to: &appliedTerm) { UnsafeRawPointer($0) }
-        return withUnsafePointer(to: &counters) { MemoryRange(start, bytes: UnsafeRawPointer($0) + 48 - start) }
+        return withUnsafePointer(to: &counters) { MemoryRange(start, bytes: UnsafeRawPointer($0) + 56 - start) }
     }
 
     /// Releases memory that only a busy server needs. A node has many servers, and few of them are busy.

@@ -130,7 +130,7 @@ extension Kernel {
         core.setLastChoice(willingness != .willing, now: now)
         let server = HostedServer(
             slot: servers.nextSlot, creation: creation, core: core, table: table, machine: machine, storage: storage,
-            restart: restart, storagePolicy: storagePolicies.policy(for: creation.clusterName))
+            restart: restart, storagePolicy: storagePolicies.policy(for: creation.clusterName), answerRoom: answerRoom)
         server.mayTrap = !registry.isProven(creation.machine)
         servers.insert(server)
         sweep.markActive(server.slot)

@@ -98,7 +98,8 @@ extension Kernel {
             server.storage.installWaiter = nil
             respond(.error(error), to: uploader)
         }
-        rejectLowPriorityCommands(of: server, error)
+        reject(server.delayed.takeAll() + server.lowPriority.takeAll(), by: server, error)
+        refuseWaitingWork(of: server, error)
         // The other members may have the entry that ends the cluster, and commit it.
         let ending =
             "the member of \(server.creation.clusterName) that was to delete the cluster was removed or stopped"

@@ -186,7 +186,7 @@ extension Kernel {
         let standIn = HostedServer(
             slot: server.slot, creation: server.creation, core: recoveredCore(of: server), table: server.table,
             machine: AbsentMachine(), storage: server.storage.stopped,
-            restart: restartPoint(of: server), storagePolicy: server.storagePolicy)
+            restart: restartPoint(of: server), storagePolicy: server.storagePolicy, answerRoom: answerRoom)
         standIn.isStopped = true
         standIn.applied = server.applied
         standIn.appliedTerm = server.appliedTerm

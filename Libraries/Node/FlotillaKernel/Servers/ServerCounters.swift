@@ -9,6 +9,8 @@ package struct ServerCounters {
     var appendsReceived: UInt64 = 0
     var entriesReceived: UInt64 = 0
     package var entriesApplied: UInt64 = 0
+    /// The time of its steps on the event loop. `LoopUse` reports it.
+    var loopNanoseconds: UInt64 = 0
 
     var rejectedCommands: UInt64 = 0
     var busyRejections: UInt64 = 0

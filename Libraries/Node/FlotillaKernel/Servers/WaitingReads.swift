@@ -1,3 +1,4 @@
+import DequeModule
 import FlotillaConsensus
 import FlotillaWire
 import NIOCore
@@ -26,64 +27,67 @@ struct WaitingReads {
         /// Whether it only waits for an entry, as the queries of watches do. These have a limit of their own, so that
         /// they never take the room of a consistent read or a keep-alive.
         var isWatch = false
+
+        /// Whether it may wait for news: it is a single query that has waited for an entry, and was not parked yet.
+        var mayPark: Bool { after != nil }
     }
 
-    /// How many bytes of queries may wait. They count for no other limit, and their sender decides how long they are and
-    /// for which entry they wait.
-    private static let bytesMax = 64 << 20
+    private let flow: Int
+    private let room: AnswerRoom
 
     /// Tickets without a read index yet, by the token that the consensus knows them by.
     private var asked: [UInt64: Ticket] = [:]
     private var nextToken: UInt64 = 0
     /// Tickets with a read index; ascending by index.
     private var ready: [(index: LogIndex, ticket: Ticket)] = []
-    private var watches = Usage()
-    private var others = Usage()
+    /// Tickets that wait for news, and the index at which each had none; ascending by index.
+    private var parked = Deque<(index: LogIndex, ticket: Ticket)>()
+    private var watchCount = 0
 
-    /// The number of some tickets, and the length of their bodies.
-    private struct Usage {
-        var count: Int32 = 0
-        var bytes: Int32 = 0
-
-        mutating func add(_ ticket: Ticket, times: Int32) {
-            count += times
-            bytes += times * Int32(ticket.body.readableBytes)
-        }
-    }
+    init(flow: Int, room: AnswerRoom) { (self.flow, self.room) = (flow, room) }
 
     /// Whether no ticket waits for an index to be applied.
     var isEmpty: Bool { ready.isEmpty }
     /// How many tickets wait for anything.
-    var count: Int { asked.count + ready.count }
+    var count: Int { asked.count + ready.count + parked.count }
 
     /// Whether one more ticket may wait.
     func hasRoom(for ticket: Ticket) -> Bool {
-        let used = ticket.isWatch ? watches : others
-        return used.count < Limits.openCommandsPerConnection
-            && Int(used.bytes) + ticket.body.readableBytes <= Self.bytesMax
+        guard (ticket.isWatch ? watchCount : count - watchCount) < Limits.openCommandsPerConnection else {
+            return false
+        }
+        // Keep-alives have no body, and must not fail because others ask too much.
+        return ticket.look != nil
+            || room.admitsRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
     }
 
-    private mutating func tally(_ ticket: Ticket, times: Int32) {
-        if ticket.isWatch { watches.add(ticket, times: times) } else { others.add(ticket, times: times) }
+    private mutating func charge(_ ticket: Ticket) {
+        if ticket.isWatch { watchCount += 1 }
+        room.chargeRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
+    }
+
+    private mutating func release(_ ticket: Ticket) {
+        if ticket.isWatch { watchCount -= 1 }
+        room.releaseRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
     }
 
     /// - Returns: the token under which the consensus confirms the read index.
     mutating func add(_ ticket: Ticket) -> UInt64 {
         nextToken += 1
-        tally(ticket, times: 1)
+        charge(ticket)
         asked[nextToken] = ticket
         return nextToken
     }
 
     mutating func take(_ token: UInt64) -> Ticket? {
         let ticket = asked.removeValue(forKey: token)
-        if let ticket { tally(ticket, times: -1) }
+        if let ticket { release(ticket) }
         return ticket
     }
 
     mutating func wait(_ ticket: Ticket, until index: LogIndex) {
         let position = ready.lastIndex { $0.index <= index }.map { $0 + 1 } ?? 0
-        tally(ticket, times: 1)
+        charge(ticket)
         ready.insert((index, ticket), at: position)
     }
 
@@ -101,19 +105,39 @@ struct WaitingReads {
         let tickets =
             late.compactMap { asked.removeValue(forKey: $0) } + ready.map(\.ticket).filter { $0.deadline <= now }
         ready.removeAll { $0.ticket.deadline <= now }
-        return release(tickets)
+        return release(tickets) + takeLateParked(now)
     }
 
     /// Takes all tickets that wait for an index to be applied. Called when the server will never apply it.
     mutating func takeAllReady() -> [Ticket] {
         let tickets = ready.map(\.ticket)
         ready.removeAll()
+        return release(tickets) + takeLateParked(Instant(nanoseconds: .max))
+    }
+
+    mutating func park(_ ticket: Ticket, checkedAt index: LogIndex) {
+        charge(ticket)
+        parked.append((index, ticket))
+    }
+
+    func hasParked(checkedBefore index: LogIndex) -> Bool { !parked.isEmpty && parked[0].index < index }
+
+    mutating func takeParked(checkedBefore index: LogIndex) -> Ticket? {
+        guard hasParked(checkedBefore: index) else { return nil }
+        let ticket = parked.removeFirst().ticket
+        release(ticket)
+        return ticket
+    }
+
+    mutating func takeLateParked(_ now: Instant) -> [Ticket] {
+        let tickets = parked.compactMap { $0.ticket.deadline <= now ? $0.ticket : nil }
+        if !tickets.isEmpty { parked.removeAll { $0.ticket.deadline <= now } }
         return release(tickets)
     }
 
     /// Stops counting tickets that were taken out.
     private mutating func release(_ tickets: [Ticket]) -> [Ticket] {
-        for ticket in tickets { tally(ticket, times: -1) }
+        for ticket in tickets { release(ticket) }
         return tickets
     }
 }

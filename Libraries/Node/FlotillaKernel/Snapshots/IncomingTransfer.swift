@@ -13,6 +13,7 @@ package struct IncomingTransfer {
     var progressAt: Instant
     /// Whether a chunk is being written.
     var isWriting = false
+    var early = EarlyChunks()
     /// Whether the transfer restarts at the first chunk after that, because the sender has changed: the files of two
     /// servers may differ for the same snapshot.
     var mustRestart = false

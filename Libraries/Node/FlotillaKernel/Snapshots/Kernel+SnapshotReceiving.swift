@@ -52,6 +52,7 @@ extension Kernel {
     private func switchSender(of server: HostedServer, from sender: ServerUID) {
         guard let incoming = server.storage.incoming, incoming.sender != sender, !incoming.isWhole else { return }
         server.storage.incoming?.sender = sender
+        server.storage.incoming?.early = EarlyChunks()
         if incoming.isWriting {
             server.storage.incoming?.mustRestart = true
         } else {
@@ -69,8 +70,7 @@ extension Kernel {
     private func request(
         _ name: SnapshotName, at position: SnapshotPosition, from sender: ServerUID, for server: HostedServer
     ) {
-        guard let peer = server.members.first(where: { $0.uid == sender })?.peer ?? server.unknownSenders[sender]
-        else { return }
+        guard let peer = server.peer(of: sender) else { return }
         let address = ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: sender)
         send(.snapshotRequest(SnapshotRequest(address: address, snapshot: name, position: position)), to: peer)
     }
@@ -86,13 +86,17 @@ extension Kernel {
     func receive(_ part: SnapshotPart, from peer: Peer) {
         guard let server = servers[part.address.target], server.creation.clusterID == part.address.cluster,
             let incoming = server.storage.incoming, incoming.name == part.snapshot,
-            incoming.position == part.position, incoming.sender == part.address.sender, !incoming.isWriting,
-            !incoming.isWhole
+            incoming.sender == part.address.sender, !incoming.isWhole
         else { return }
-        if case .gone = part.content {
-            return abandonTransfer(of: server)
+        if incoming.isWriting {
+            server.storage.incoming?.early.add(part)
+        } else if incoming.position == part.position {
+            take(part.content, for: server)
         }
-        write(part.content, for: server)
+    }
+
+    private func take(_ content: SnapshotPart.Content, for server: HostedServer) {
+        if case .gone = content { abandonTransfer(of: server) } else { write(content, for: server) }
     }
 
     func write(_ content: SnapshotPart.Content, for server: HostedServer) {
@@ -118,7 +122,9 @@ extension Kernel {
         if let next = mustRestart ? .file(offset: 0) : next {
             server.storage.incoming?.position = next
             tellUploader(of: server, next: next)
+            // Also if the chunk is here: the request lets the sender go further ahead.
             requestChunk(of: server)
+            if let content = server.storage.incoming?.early.take(at: next) { take(content, for: server) }
         } else {
             server.storage.incoming?.isWhole = true
         }

@@ -2,8 +2,8 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Sends snapshots to members that need one. The receiver requests each chunk, so it gets them no faster than it can
-/// write them, and an interrupted transfer continues where it was.
+/// Sends snapshots to members that need one. The receiver requests each chunk, so it gets them little faster than it
+/// can write them, and an interrupted transfer continues where it was.
 extension Kernel {
     /// How long a receiver may request nothing before it is offered a snapshot again.
     private static let offerPatience = Duration.seconds(3)
@@ -76,13 +76,15 @@ extension Kernel {
         // The member has given up. It is offered the newest snapshot later.
         if request.snapshot.index == .zero, server.storage.outgoing[request.address.sender] != nil {
             server.storage.outgoing[request.address.sender]?.askedAt = nil
-            server.storage.outgoing[request.address.sender]?.reading = nil
+            server.storage.outgoing[request.address.sender]?.chunks = ChunkStream()
             return
         }
         guard let file = server.storage.snapshot(request.snapshot), !server.storage.damagedSnapshots.contains(file)
-        else { return send(.gone, answering: request, to: node) }
+        else { return send(.snapshotPart(SnapshotPart(.gone, answering: request)), to: peer) }
         trackTimeouts(of: server)
-        guard noteRequest(request, for: file, of: server) else { return }
+        guard noteRequest(request, for: file, of: server, from: peer) else {
+            return readAhead(request.address, of: server, for: peer)
+        }
         readChunk(of: file, of: server, answering: request, to: node)
     }
 
@@ -110,40 +112,56 @@ extension Kernel {
     /// If the member begins for the second time, the snapshot is checked for damage: the member can't say why it has
     /// refused what it got.
     ///
-    /// - Returns: `false` if a job is reading this chunk already. The member repeats its request when that takes long.
-    private func noteRequest(_ request: SnapshotRequest, for file: SnapshotFile, of server: HostedServer) -> Bool {
-        let last = server.storage.outgoing[request.address.sender]
-        let isSame = last?.file == file && last?.askedAt != nil
-        var transfer = OutgoingTransfer(at: now, file: file, askedAt: now)
-        transfer.beginnings = isSame ? last?.beginnings ?? 0 : 0
-        transfer.reading = request.position
-        if isSame, last?.reading == request.position {
-            transfer.isVerified = last?.isVerified == true
-            server.storage.outgoing[request.address.sender] = transfer
-            return false
+    /// - Returns: `false` if this chunk is on its way. The member repeats its request when that takes long.
+    private func noteRequest(
+        _ request: SnapshotRequest, for file: SnapshotFile, of server: HostedServer, from peer: Peer
+    ) -> Bool {
+        let last = server.storage.outgoing[request.address.sender].flatMap {
+            $0.file == file && $0.askedAt != nil ? $0 : nil
         }
-        if request.position == .file(offset: 0) { transfer.beginnings += 1 }
-        transfer.isVerified = isSame && last?.isVerified == true
-        if isSame, !transfer.isVerified, request.position == .file(offset: 0) {
+        var transfer = last ?? OutgoingTransfer(at: now, file: file)
+        defer { server.storage.outgoing[request.address.sender] = transfer }
+        (transfer.at, transfer.askedAt, transfer.awaitsFlush) = (now, now, false)
+        guard transfer.chunks.request(request.position, peer.pings) else { return false }
+        guard request.position == .file(offset: 0) else { return true }
+        transfer.beginnings += 1
+        if last != nil, !transfer.isVerified {
             transfer.isVerified = true
             start(.verify(file), of: server.uid, .verify)
         }
-        server.storage.outgoing[request.address.sender] = transfer
         return true
     }
 
+    /// Has the result of a read sent when the connection has room.
     func send(_ content: SnapshotPart.Content, answering request: SnapshotRequest, to node: NodeID) {
-        let server = servers[request.address.target]
-        if server?.storage.outgoing[request.address.sender]?.reading == request.position {
-            server?.storage.outgoing[request.address.sender]?.reading = nil
-            // The next offer is the newest snapshot.
-            if case .gone = content { server?.storage.outgoing[request.address.sender]?.file = nil }
-        }
-        guard let peer = peersByID[node], peer.isUp else { return }
-        let part = SnapshotPart(
-            address: request.address.reversed, snapshot: request.snapshot, position: request.position,
-            content: content)
+        peersByID[node]?.window.wait(.snapshotPart(SnapshotPart(content, answering: request)))
+    }
+
+    /// Sends a chunk whose turn has come, unless the member has asked for another one since.
+    func send(_ part: SnapshotPart, to peer: Peer) {
+        let member = part.address.target
+        guard let server = servers[part.address.sender], let file = server.storage.outgoing[member]?.file,
+            file.index == part.snapshot.index, server.storage.outgoing[member]?.chunks.preparing == part.position
+        else { return }
+        server.storage.outgoing[member]?.chunks.send(part, hasEntries: file.liveCount > 0, peer.pings)
+        // The next offer is the newest snapshot.
+        if case .gone = part.content { server.storage.outgoing[member] = OutgoingTransfer(at: now) }
+        guard peer.isUp else { return }
         send(.snapshotPart(part), to: peer)
+        readAhead(part.address.reversed, of: server, for: peer)
+    }
+
+    /// Reads the next chunk before it is requested. Nodes before 0.4 would drop it.
+    ///
+    /// - Parameter address: that of the member's requests.
+    private func readAhead(_ address: ConsensusAddress, of server: HostedServer, for peer: Peer) {
+        guard let node = peer.id, let link = peer.link, link.features & Hello.earlyChunksFeature != 0,
+            let file = server.storage.outgoing[address.sender]?.file,
+            let position = server.storage.outgoing[address.sender]?.chunks.readAhead()
+        else { return }
+        let name = SnapshotName(index: file.index, term: file.term)
+        let request = SnapshotRequest(address: address, snapshot: name, position: position)
+        readChunk(of: file, of: server, answering: request, to: node)
     }
 
     // MARK: Progress
@@ -177,5 +195,12 @@ extension Kernel {
             let member = server.core.peerOverview.first(where: { $0.uid == uid }), member.isUp
         else { return false }
         return member.match < max(file.index, server.storage.floor?.index ?? .zero)
+    }
+}
+
+extension SnapshotPart {
+    fileprivate init(_ content: Content, answering request: SnapshotRequest) {
+        self.init(
+            address: request.address.reversed, snapshot: request.snapshot, position: request.position, content: content)
     }
 }

@@ -14,8 +14,7 @@ struct OutgoingTransfer {
     var askedAt: Instant?
     /// How often the receiver has begun with the first chunk. A receiver with a full disk may do so for ever.
     var beginnings = 0
-    /// The position of the chunk that a job is reading for the receiver.
-    var reading: SnapshotPosition?
+    var chunks = ChunkStream()
     /// Whether a job has checked all of the snapshot, because the receiver has begun more than once.
     var isVerified = false
 

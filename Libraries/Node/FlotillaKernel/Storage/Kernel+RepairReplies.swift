@@ -12,6 +12,7 @@ extension Kernel {
         guard peer.isUp, let node = peer.id else { return }
         guard let server = servers[request.address.target], server.creation.clusterID == request.address.cluster
         else { return send(.unknownServer(request.address.target, request.address.cluster), to: peer) }
+        guard peer.repairReplies.begin(request, peer.pings, at: now) else { return }
         let indexes = request.indexes.prefix { $0 <= server.core.commitIndex }
         let inMemory = indexes.prefix { server.table.contains($0) }.compactMap { server.table.entry(at: $0) }
         guard inMemory.isEmpty else { return sendEntries(inMemory, answering: request, to: node) }
@@ -21,7 +22,7 @@ extension Kernel {
 
     /// Sends the entries up to the first that is missing here, as many as fit into one reply.
     func sendEntries(_ entries: [ByteBuffer?], answering request: EntriesRequest, to node: NodeID) {
-        guard let peer = peersByID[node], peer.isUp, let first = request.indexes.first else { return }
+        guard let peer = peersByID[node], let first = request.indexes.first else { return }
         var bytes = ByteBuffer()
         for case let entry? in entries.prefix(while: { $0 != nil }) {
             guard bytes.readableBytes == 0 || bytes.readableBytes + entry.readableBytes <= Self.replyBytes else {
@@ -29,6 +30,12 @@ extension Kernel {
             }
             bytes.writeImmutableBuffer(entry)
         }
-        send(.entriesReply(EntriesReply(address: request.address.reversed, first: first, entries: bytes)), to: peer)
+        peer.window.wait(.entriesReply(EntriesReply(address: request.address.reversed, first: first, entries: bytes)))
+    }
+
+    /// Sends a reply whose turn has come.
+    func send(_ reply: EntriesReply, to peer: Peer) {
+        peer.repairReplies.sent(reply, peer.pings)
+        if peer.isUp { send(.entriesReply(reply), to: peer) }
     }
 }

@@ -39,8 +39,11 @@ extension Kernel {
     func receive(_ reply: EntriesReply, from peer: Peer) {
         guard let server = servers[reply.address.target], server.creation.clusterID == reply.address.cluster,
             let repair = server.storage.repair, let missing = repair.missing, repair.next == reply.first,
-            repair.asked == reply.address.sender, !repair.isWorking
+            !repair.isWorking
         else { return }
+        // On a slow link, entries may come after the next member was asked.
+        let isLate = reply.entries.readableBytes > 0 && server.members.contains { $0.uid == reply.address.sender }
+        guard repair.asked == reply.address.sender || isLate else { return }
         let count = verify(reply.entries, against: missing[repair.found...], of: server)
         if count > 0 {
             server.storage.repair?.found += count

@@ -4,37 +4,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Reads entries that are not in memory from segments: for followers, for the machine, and for queries.
+/// Reads entries that are not in memory from segments: for the machine, and for queries.
 extension Kernel {
-    /// The most bytes of one read for followers.
-    private static let fetchBytes = 1 << 20
-    /// The most bytes of one read for queries, unless a single query needs more.
-    private static let lookUpBytes = 8 << 20
-    /// How many reads for followers are kept in memory. Followers may be at different places of the log.
-    private static let fetchesKept = 4
-
-    // MARK: For followers
-
-    func fetchEntries(of server: HostedServer, from index: LogIndex) {
-        guard !server.storage.isFetching, server.storage.readRetryAt == nil else { return }
-        let slices = server.storage.segments.slices(from: index, through: server.table.firstIndex.previous)
-        guard let first = slices.first else { return }
-        server.storage.isFetching = true
-        server.storage.fetchEpoch = server.core.logEpoch
-        start(.read(slices, maxBytes: Self.fetchBytes), of: server.uid, .fetch(first.firstEntry))
-    }
-
-    func fetched(_ regions: [MemoryTable.Region], for server: HostedServer) {
-        server.storage.isFetching = false
-        server.counters.entriesFetched += UInt64(regions.reduce(0) { $0 + $1.count })
-        // Entries that were truncated meanwhile are not in the log any more, even if the log is as long again.
-        if server.core.logEpoch == server.storage.fetchEpoch {
-            server.storage.fetched.append(regions)
-            server.storage.fetched.removeFirst(max(0, server.storage.fetched.count - Self.fetchesKept))
-        }
-        step(server, .entriesFetched)
-    }
-
     // MARK: For the machine
 
     /// Reads the entries that are to be applied next.
@@ -60,20 +31,29 @@ extension Kernel {
         if let last = server.storage.replay.last?.last, last <= server.applied || server.failure != nil {
             server.storage.replay = []
         }
-        if !server.storage.fetched.isEmpty, !hasFollowerBehindMemory(server) { server.storage.fetched = [] }
-    }
-
-    /// Whether a server leads a follower that is up and needs entries from before those in memory.
-    private func hasFollowerBehindMemory(_ server: HostedServer) -> Bool {
-        server.core.role == .leader
-            && server.core.peerOverview.contains { $0.isUp && $0.match.next < server.table.firstIndex }
+        if !server.storage.fetched.isEmpty { releaseFetchedEntries(of: server) }
     }
 
     // MARK: For queries
 
     /// Reads the entries that are not in memory, and then calls `finish` for each waiting read.
+    ///
+    /// - Parameter reads: all of one connection, or all of the machine.
     func fetchEntries(for reads: [WaitingEntryRead], of server: HostedServer) {
-        guard !reads.isEmpty else { return }
+        guard let first = reads.first else { return }
+        guard let id = first.link else { return lookUp(reads, of: server) }
+        guard let link = links[id] else { return }
+        if mayRun(needing: .read, in: server.flow, on: link) { return lookUp(reads, of: server) }
+        let bytes = reads.reduce(0) { $0 + $1.estimatedBytes }
+        queueWork(needing: .read, in: server.flow, on: link, bytes: bytes) { [unowned self] in
+            lookUp(reads, of: server)
+            return true
+        } refuse: { [unowned self] error in
+            for read in reads { refuse(read, of: server, error.message, error.code) }
+        }
+    }
+
+    private func lookUp(_ reads: [WaitingEntryRead], of server: HostedServer) {
         let wanted = reads.flatMap { read in
             read.pending.indexes.compactMap { index -> (index: LogIndex, segment: Segment?)? in
                 server.table.contains(index) ? nil : (index, server.storage.segments.lookUp(index))
@@ -82,7 +62,7 @@ extension Kernel {
         let places = wanted.map { SegmentedEntry(index: $0.index, segment: $0.segment?.number) }
         let first = reads[0].pending.indexes.count { !server.table.contains($0) }
         start(
-            .lookUp(wanted, maxBytes: Self.lookUpBytes, atLeast: first), of: server.uid,
+            .lookUp(wanted, maxBytes: AnswerRoom.readBytes, atLeast: first), of: server.uid,
             .lookUp(reads.map { inMemory($0, of: server) }, places))
     }
 
@@ -102,8 +82,8 @@ extension Kernel {
         var next = 0
         for (place, read) in reads.enumerated() {
             guard next + read.isInMemory.count(where: { !$0 }) <= entries.count else {
-                // The rest did not fit into one read. Queries whose client is gone are left out.
-                return fetchEntries(for: reads[place...].filter(isAwaited), of: server)
+                // The rest did not fit into one read.
+                return fetchEntries(for: reads[place...].map(\.again), of: server)
             }
             var all = read.entries
             var missing: LogIndex?
@@ -136,11 +116,6 @@ extension Kernel {
             }
             finish(read, with: ReadEntries(of: read.pending.indexes, entries: all), of: server)
         }
-    }
-
-    /// Whether the client of a read is still connected.
-    private func isAwaited(_ read: WaitingEntryRead) -> Bool {
-        if case .query(let query) = read.reader { links[query.link] != nil } else { true }
     }
 
     /// Whether an entry that was not found is missing: it is not in memory, and no other segment shows it by now.
@@ -178,7 +153,7 @@ extension Kernel {
         if let entry, let term = server.core.logTerms.term(at: index), term != entry.term {
             return readEntry(at: index, of: server, ticket)
         }
-        respond(hasRoom(for: ticket) ? .entryRead(entry) : .error(Self.tooManyAnswers), to: ticket)
+        respond(.entryRead(entry), from: server, to: ticket)
     }
 
     /// Refuses clients, and fetches the entry from other members if possible.
@@ -208,5 +183,5 @@ extension Kernel {
 }
 
 extension SegmentSlice {
-    fileprivate var firstEntry: SegmentedEntry { SegmentedEntry(index: range.lowerBound, segment: segment.number) }
+    var firstEntry: SegmentedEntry { SegmentedEntry(index: range.lowerBound, segment: segment.number) }
 }

@@ -9,12 +9,33 @@ extension Kernel {
     func start(_ work: StorageJob.Work, of uid: ServerUID, _ pending: PendingJob) {
         jobNumber += 1
         jobs[jobNumber] = (uid, pending)
+        if pending.isForClient, let server = servers[uid] { answerRoom.chargeRead(jobNumber, to: server.flow) }
         let limits = servers[uid]?.storagePolicy.segmentLimits
         output.jobs.append(StorageJob(number: jobNumber, server: uid, work: work, limits: limits))
     }
 
     /// Tells the kernel the outcome of a job from `output.jobs`.
     package func jobEnded(_ outcome: StorageOutcome) {
+        guard answerRoom.isCharged(outcome.number), let server = servers[outcome.server] else {
+            return finishJob(outcome)
+        }
+        // Making answers from what was read is a step of the server.
+        guard mayRun(needing: .nothing, in: server.flow, on: nil) else {
+            return queueWork(needing: .nothing, in: server.flow, on: nil) { [unowned self] in
+                finishJob(outcome)
+                return true
+            } refuse: { [answerRoom] _ in
+                // The server leaves the tables, and `cancelJobs` answers the clients.
+                answerRoom.releaseRead(outcome.number)
+            }
+        }
+        let began = stopwatch()
+        finishJob(outcome)
+        endStep(of: server, since: began)
+    }
+
+    private func finishJob(_ outcome: StorageOutcome) {
+        answerRoom.releaseRead(outcome.number)
         guard let pending = jobs.removeValue(forKey: outcome.number)?.work else { return }
         if case .success(.removed(let server, let fate)) = outcome.result { reportDiscarded(server, fate) }
         if case .removal = pending { removalEnded(of: outcome.server, outcome.result) }

@@ -42,6 +42,15 @@ enum PendingJob {
     case directoryMark(FormatLevel)
     /// Nothing follows, unless it fails.
     case chore
+
+    /// Whether it reads for a client, and so takes room for answers.
+    var isForClient: Bool {
+        switch self {
+        case .lookUp(let reads, _): reads.first?.link != nil
+        case .archiveChunk, .archiveLog: true
+        default: false
+        }
+    }
 }
 
 /// Files of a server that nothing needs any more.

@@ -13,6 +13,7 @@ extension Kernel {
         let pause = now - nextHousekeeping
         let wasStopped = pause > .milliseconds(400)
         nextHousekeeping = now + Self.interval
+        loopUse.note(delay: pause, at: now, servers: servers)
         checkDisk(wasStopped: wasStopped)
         checkCapacity()
         checkPeers(wasStopped: wasStopped)
@@ -27,6 +28,8 @@ extension Kernel {
         checkStops()
         checkLowPriorityCommands()
         checkWaitingQueries()
+        if !wasStopped { closeStalledClients() }
+        checkFetchTurns()
         checkHellos()
         stopServersIfForgotten()
         checkInquiries()

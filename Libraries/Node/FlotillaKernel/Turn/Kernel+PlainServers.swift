@@ -27,7 +27,7 @@ extension Kernel {
     private func hasOtherWork(_ server: HostedServer) -> Bool {
         server.hasWaitingRequests || server.hasTimeouts || server.monitors.hasWork || server.isInTransition
             || server.cannotServe || server.machine.hasAux || !server.storage.replay.isEmpty
-            || isSnapshotWanted(of: server) || hasEntriesToRelease(server)
+            || !server.storage.fetched.isEmpty || isSnapshotWanted(of: server) || hasEntriesToRelease(server)
     }
 }
 
@@ -35,7 +35,8 @@ extension HostedServer {
     /// Whether a request waits that has no timeout, or none that `hasTimeouts` covers. Commands that wait for their
     /// entries don't count.
     fileprivate var hasWaitingRequests: Bool {
-        !displaced.isEmpty || !lateReplies.isEmpty || !sessions.waiters.isEmpty || !sessions.earlyKeepAlives.isEmpty
+        !delayed.isEmpty || !displaced.isEmpty || !lateReplies.isEmpty || !sessions.waiters.isEmpty
+            || !sessions.earlyKeepAlives.isEmpty
     }
 
     /// Whether it is stopped, or its members or its machine's version are about to change.

@@ -8,7 +8,8 @@ extension Kernel {
 
     /// When `advance` must be called next.
     public var deadline: Instant {
-        min(nextHousekeeping, deadlines.earliest ?? nextHousekeeping, slowServers.nextTurn ?? nextHousekeeping)
+        let work = min(budget.restEnd ?? nextHousekeeping, rechecks.deadline ?? nextHousekeeping)
+        return min(min(nextHousekeeping, work), deadlines.earliest ?? nextHousekeeping)
     }
 
     /// Tells the kernel the time; to be called before anything else is reported. All that is reported until the next
@@ -30,7 +31,6 @@ extension Kernel {
             fireTimers(of: server)
             if let deadline = server.core.deadline, deadline <= now { step(server, .tick) } else { arm(server) }
         }
-        wakeSlowServerIfDue()
         if nextHousekeeping <= now { doHousekeeping() }
     }
 
@@ -74,7 +74,9 @@ extension Kernel {
                     continue
                 }
                 acknowledge(by: server) { $0.step(durable: epoch, through: index, now: now, actions: &$1) }
-                if !server.isPlain { startMemberReadings(of: server) }
+                guard !server.isPlain else { continue }
+                startMemberReadings(of: server)
+                if !server.delayed.isEmpty { markDirty(server) }
             case .hardState(let uid, let state):
                 guard let server = servers[uid] else {
                     hardStateDurable(ofStopped: uid, state)
@@ -102,21 +104,27 @@ extension Kernel {
     ///
     /// - Returns: whether some server has more to do at once, so that another turn should follow soon.
     public func endTurn() -> Bool {
+        budget.endRestIfDue(at: now)
+        resumeWaitingWork()
         repeat {
             // These may make servers dirty, and servers may cause them.
             if rosterBook.hasNews { publishRoster() }
             if !inquiries.unsent.isEmpty { sendInquiries() }
             finishTurnOfServers()
-        } while rosterBook.hasNews || !inquiries.unsent.isEmpty
+            recheckParkedQueries()
+            runWaitingSteps()
+            fillSendWindows()
+        } while rosterBook.hasNews || !inquiries.unsent.isEmpty || !dirtyServers.isEmpty
         disk.recordsSubmitted(output.records.count, at: now)
         dropObsoleteDeadlines()
-        guard !unfinishedServers.isEmpty else { return false }
-        for server in unfinishedServers { markDirty(server) }
-        unfinishedServers.removeAll(keepingCapacity: true)
-        return true
+        for flow in budget.beginNextTurn() {
+            if let server = servers[flow: flow] { markDirty(server) }
+        }
+        return !dirtyServers.isEmpty || budget.hasWaitingFlows || hasBulkToSend || waitingWork.mayUnblockMore
+            || waitingWork.waitsForRoom && answerRoom.expectsRoom
     }
 
-    private func finishTurnOfServers() {
+    func finishTurnOfServers() {
         expectDirtyServers()
         var position = 0
         // The effects of a state machine may make a server dirty again, which appends to the list.
@@ -126,7 +134,7 @@ extension Kernel {
             position += 1
             server.isDirty = false
             if server.isDeleted { continue }
-            if finishTurn(of: server) { unfinishedServers.append(server) }
+            if finishTurn(of: server) { budget.postpone(server.flow) }
             if server.isDeleted { continue }
             updateTracking(of: server)
             updatePlainness(of: server)
@@ -143,15 +151,11 @@ extension Kernel {
             if server.core.isGated { checkGate(of: server) }
             appendForMachine(of: server)
             startMemberReadings(of: server)
+            if isDelayedFrameReady(of: server) { budget.wake(server.flow) }
             more = appendLowPriorityCommands(of: server)
         }
         seal(server)
-        if server.core.needsFlush {
-            var actions = takeScratch()
-            server.core.flush(log: LogView(server), now: now, actions: &actions)
-            perform(&actions, for: server)
-            updateRemovalStatus(of: server)
-        }
+        if server.core.needsFlush { flush(server) }
         if !server.isPlain {
             notifyRoles(of: server)
             if deliverAuxEvents(of: server) { more = true }

@@ -30,6 +30,8 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case earlyExpiry = "no lease ends early"
         case bound = "disk and memory have a bound"
         case sharedLink = "clusters share a link"
+        case sharedLoop = "clusters share the event loop"
+        case calmUnderLoad = "load causes no election"
     }
 
     package var rule: Rule

@@ -85,6 +85,15 @@ extension NodeProcess {
         kernel?.closed(link.id, reason: error.description)
     }
 
+    package func socketDrained(_ end: ConnectionEnd) {
+        computer.whenAwake(self) { [self] in
+            guard isServing, let link = links[end.key] else { return }
+            tellTime()
+            kernel?.socketHolds(world.network.backlog(of: end), of: link)
+            touched()
+        }
+    }
+
     package func closed(_ end: ConnectionEnd, reason: String) {
         computer.whenAwake(self) { [self] in
             guard let link = links[end.key] else { return }
@@ -109,6 +118,7 @@ extension NodeProcess {
         var bytes = ByteBuffer()
         link.drain { if bytes.readableBytes == 0 { bytes = $0 } else { bytes.writeImmutableBuffer($0) } }
         world.network.send(bytes, from: end)
+        kernel?.socketHolds(world.network.backlog(of: end), of: link)
         if link.closesAfterFlush {
             world.network.close(end)
             forget(end)

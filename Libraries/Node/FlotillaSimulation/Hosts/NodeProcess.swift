@@ -132,11 +132,13 @@ package final class NodeProcess: Party, @unchecked Sendable {
             seeds: world.computers.map { ($0.name, $0.addressInSettings) }, recovered: recovered,
             seed: computer.random.bits(), now: localTime, wallClock: computer.clock.wall(at: scheduler.now))
         kernel?.setAccess(world.accessRules)
-        // After some starts machines seem slow, so that turns end in the middle of runs.
-        if directory.start.number.isMultiple(of: 3) {
+        if world.plan.options.isForLoad {
+            kernel?.stopwatch = { [ledger = world.ledger, number = computer.number] in ledger.worked[number] ?? 0 }
+        } else if directory.start.number.isMultiple(of: 3) {
+            // After some starts machines seem slow, so that turns end in the middle of runs, and servers rest.
             var nanoseconds: UInt64 = 0
             kernel?.stopwatch = {
-                nanoseconds += 400_000
+                nanoseconds += nanoseconds.isMultiple(of: 40_000_000) ? 2_400_000 : 400_000
                 return nanoseconds
             }
         }
@@ -231,6 +233,20 @@ package final class NodeProcess: Party, @unchecked Sendable {
         guard isServing, let kernel else { return }
         tellTime()
         let more = kernel.endTurn()
+        guard let worked = world.ledger.worked.removeValue(forKey: computer.number) else {
+            return finishTurn(more: more)
+        }
+        if worked > 2_000_000 + world.ledger.queryNanoseconds {
+            world.fail(.sharedLoop, "a turn of \(computer.name) takes \(worked / 1_000) us")
+        }
+        // The node does nothing else while it computes.
+        computer.pause()
+        computer.whenAwake(self) { [self] in finishTurn(more: more) }
+        scheduler.after(worked, computer.resume)
+    }
+
+    private func finishTurn(more: Bool) {
+        guard let kernel else { return }
         carryOut()
         world.checker.look(at: kernel, on: computer.number)
         setAlarm()

@@ -20,6 +20,10 @@ package final class ApplyLedger: @unchecked Sendable {
     /// The member whose `DivergingCounter` miscounts, if there is one.
     var errant: DivergingCounter.Place?
 
+    /// How long a machine takes for a query, and how long each node has computed in its current turn.
+    var queryNanoseconds: UInt64 = 0
+    var worked: [Int: UInt64] = [:]
+
     package init() {}
 
     func applied(_ cluster: String, _ index: LogIndex, term: Term, chain: UInt64, by owner: Int) {

@@ -134,8 +134,11 @@ final class AuditedMachine: HostedMachine {
     override func answer(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
     ) throws(WireError) -> PendingRead? {
-        try machine.answer(query, at: context, into: &buffer)
+        if ledger.queryNanoseconds > 0 { ledger.worked[owner, default: 0] += ledger.queryNanoseconds }
+        return try machine.answer(query, at: context, into: &buffer)
     }
+
+    override func queryToRepeat(for query: ByteBuffer) -> ByteBuffer? { machine.queryToRepeat(for: query) }
 
     // MARK: Events outside the log
 

@@ -7,8 +7,15 @@ package protocol Party: AnyObject {
     var isGone: Bool { get }
     /// Called when bytes arrive. They come in order, but may be split at any point.
     func received(_ bytes: ByteBuffer, on end: ConnectionEnd)
+    /// Called when the socket has taken bytes that had to wait.
+    func socketDrained(_ end: ConnectionEnd)
     /// The connection is gone.
     func closed(_ end: ConnectionEnd, reason: String)
+}
+
+extension Party {
+    /// Clients send without a limit.
+    package func socketDrained(_ end: ConnectionEnd) {}
 }
 
 /// One end of a connection, with the data in flight to it.
@@ -34,6 +41,8 @@ package final class ConnectionEnd {
     /// Whether this side may still send and receive.
     var isOpen = true
     var arriving: Deque<(time: UInt64, cargo: Cargo)> = []
+    /// How many bytes were sent to this end, and have not arrived.
+    var arrivingBytes = 0
     /// Whether the delivery of the first item of `arriving` is scheduled.
     var isPlanned = false
     /// The arrival time of the data sent last. Later data arrives no earlier.

@@ -17,6 +17,8 @@ package final class SimulatedNetwork {
         package var retransmissionDelay: ClosedRange<UInt64> = 200_000_000...400_000_000
         /// How many packets in a thousand arrive in two parts.
         package var splitsPerMille = 50
+        /// How many bytes of one direction of a connection the sockets and proxies on its way hold together.
+        package var bufferBytes = 128 << 10
         package var chaos = FrameChaos()
 
         /// A network without faults.
@@ -115,6 +117,9 @@ package final class SimulatedNetwork {
     /// How many bytes one host has sent to another since their speed was limited.
     package func bytesSent(from: Int, to: Int) -> Int { sentBytes[Direction(from: from, to: to)] ?? 0 }
 
+    /// How many bytes that were sent from an end have found no room in the buffers yet.
+    func backlog(of end: ConnectionEnd) -> Int { max(0, (end.other?.arrivingBytes ?? 0) - settings.bufferBytes) }
+
     /// Sends whole frames.
     package func send(_ bytes: ByteBuffer, from end: ConnectionEnd) {
         guard end.isOpen, let other = end.other, bytes.readableBytes > 0 else { return }
@@ -182,6 +187,7 @@ package final class SimulatedNetwork {
 
     private func plan(_ cargo: ConnectionEnd.Cargo, at time: UInt64, to end: ConnectionEnd) {
         end.lastArrival = max(end.lastArrival, time)
+        if case .bytes(let bytes) = cargo { end.arrivingBytes += bytes.readableBytes }
         end.arriving.append((end.lastArrival, cargo))
         planArrival(at: end)
     }
@@ -208,7 +214,11 @@ package final class SimulatedNetwork {
             return
         }
         switch cargo {
-        case .bytes(let bytes): end.party?.received(bytes, on: end)
+        case .bytes(let bytes):
+            let wasFull = backlog(of: other) > 0
+            end.arrivingBytes -= bytes.readableBytes
+            end.party?.received(bytes, on: end)
+            if wasFull { other.party?.socketDrained(other) }
         case .end(let reason): shut(end, reason: reason)
         }
         planArrival(at: end)

@@ -15,6 +15,14 @@ extension WorldOptions {
         (flushBytes, logFilesBehind) = random.pick([(1, 1), (1 << 20, 20)])
     }
 
+    /// Draws small budgets, so that the little data of other worlds has to wait, too.
+    mutating func drawBudgets(seed: UInt64) {
+        var random = Randomness.of("budgets", seed: seed)
+        sendWindowBytes = random.pick([500, 4 << 10, sendWindowBytes])
+        network.bufferBytes = random.pick([16 << 10, 128 << 10])
+        shortFrameBytes = random.pick([0, shortFrameBytes])
+    }
+
     /// Whether the world is one for a trial of load.
     var isForLoad: Bool { trials.contains { Trial.kindsOfLoad.contains($0.kind) } }
 }

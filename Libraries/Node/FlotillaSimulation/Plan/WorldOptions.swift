@@ -127,6 +127,8 @@ package struct WorldOptions: Equatable, Sendable {
 
     package var electionTimeoutMilliseconds = 500
     var commandBytes = 2 << 10
+    var sendWindowBytes = KernelConfiguration().sendWindowBytes
+    var shortFrameBytes = KernelConfiguration().shortFrameBytes
     package var appendBytes = 4 << 10
     package var followerWindowEntries = 1_024
 
@@ -139,6 +141,8 @@ package struct WorldOptions: Equatable, Sendable {
             electionTimeout: .milliseconds(electionTimeoutMilliseconds), appendBytes: appendBytes,
             followerWindowEntries: followerWindowEntries)
         configuration.commandBytes = commandBytes
+        configuration.sendWindowBytes = sendWindowBytes
+        configuration.shortFrameBytes = shortFrameBytes
         configuration.machineUpgrade = upgradesByQuorum ? .quorum : .all
         if let sessions { configuration.sessionLease = .milliseconds(sessions.leaseMilliseconds) }
         configuration.readPatience = .seconds(5)
@@ -212,6 +216,7 @@ extension WorldOptions {
         electionTimeoutMilliseconds = random.pick([300, 500, 500, 1_000])
         appendBytes = random.pick([200, 1 << 10, 64 << 10, 256 << 10])
         followerWindowEntries = random.pick([4, 64, 32_768])
+        drawBudgets(seed: seed)
         drawStorage(seed: seed)
         drawDiskLimits(seed: seed)
         drawMemory(seed: seed)
@@ -393,7 +398,7 @@ extension WorldOptions: CustomStringConvertible {
             low priority \(lowPerMille) per mille; \
             \(upgrades ? "newer versions come\(upgradesByQuorum ? ", leaders decide" : "")" : "no newer versions"); \
             election timeout \(electionTimeoutMilliseconds) ms, \
-            appends of \(appendBytes) bytes, window \(followerWindowEntries)\
+            appends of \(appendBytes) bytes, window \(followerWindowEntries), \(sendWindowBytes) bytes for each node\
             \(walSpareFiles.map { "; \($0) files to spare in the log" } ?? "")\(hasLocalReader ? "; a local reader" : "")\
             \(hasRequestFuzzer ? "; a request fuzzer" : "")\(hasDoctor ? "; a doctor in the end" : "")\
             \(hasAccessFile ? "; an access file and an intruder" : "")\

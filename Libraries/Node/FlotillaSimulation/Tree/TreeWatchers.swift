@@ -53,7 +53,7 @@ final class TreeWatchers {
     private func poll() {
         let step = pace.step
         let pause = Int(step.pause / .milliseconds(1))
-        guard let request = hub.request() else { return caller.later(milliseconds: 20...20, poll) }
+        guard let request = hub.request(mayWait: true) else { return caller.later(milliseconds: 20...20, poll) }
         caller.later(milliseconds: pause...pause) { [self] in
             caller.ask(.changes(request), step.consistency, after: step.after) { [self] reply, index in
                 defer { poll() }

@@ -56,6 +56,8 @@ package struct Trial: Equatable, Sendable {
         case churn = "values are overwritten and deleted beside a member that is full, slow or gone"
         case tree = "a tree has transactions, watches and leases while leaders change and clocks jump"
         case fullLinks = "many clusters fill the links, and a node returns that has missed a burst"
+        case longCommand = "a command takes seconds to cross a link"
+        case queryFlood = "clients flood a cluster with slow queries, and one stops reading"
 
         /// The name of the kind on the command line.
         package var name: String { "\(self)" }
@@ -101,11 +103,13 @@ package struct Trial: Equatable, Sendable {
     ]
 
     /// Trials of load. Each needs a world of its own.
-    static let kindsOfLoad: [Kind] = [.fullLinks]
+    static let kindsOfLoad: [Kind] = [.fullLinks, .longCommand, .queryFlood]
 
     /// Draws whether a world is one for a trial of load.
     static func drawKindOfLoad(seed: UInt64, only kind: Kind?) -> Kind? {
-        kind.flatMap { kindsOfLoad.contains($0) ? $0 : nil }
+        if let kind { return kindsOfLoad.contains(kind) ? kind : nil }
+        var random = Randomness.of("trial of load", seed: seed)
+        return draw(from: kindsOfLoad, perMille: 60, &random).first?.kind
     }
 
     /// Draws the basic trials of a seed. If `count` is 1, a little over half of all worlds get a trial. Worlds that are

@@ -22,9 +22,12 @@ final class TrialClient: ClientConnectionOwner {
     /// The commands and queries that were sent to a cluster after it was reported as deleted.
     private var afterDeletion: Set<UInt64> = []
 
-    init(world: World) { self.world = world }
+    private let host: Int
+
+    init(world: World, host: Int = TrialClient.host) { (self.world, self.host) = (world, host) }
 
     static let host = SimulatedNetwork.clientsStart + 96
+    static let otherHost = SimulatedNetwork.clientsStart + 90
 
     /// How many bytes of padding a long command has.
     static let longBytes = 1_500
@@ -130,7 +133,7 @@ final class TrialClient: ClientConnectionOwner {
     private func send(to node: Int, _ write: (inout ByteBuffer, UInt64) -> Void) -> UInt64 {
         last += 1
         let connection =
-            connections[node] ?? ClientConnection(from: Self.host, to: node, owner: self, world: world)
+            connections[node] ?? ClientConnection(from: host, to: node, owner: self, world: world)
         connections[node] = connection
         sent[node, default: []].append(last)
         connection.send { write(&$0, last) }

@@ -6,23 +6,54 @@ import FlotillaWire
 /// Links between nodes that are slower than the clients.
 extension World {
     /// Up to 200 clusters get a burst that fills the links for seconds. Then a node misses another burst, and returns.
-    /// Each time the entries must cross a link about once, and the traffic must end.
+    /// Each time the entries must cross a link about once, a quiet cluster must stay quick, and the traffic must end.
     func tryFullLinks(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let (home, away) = (nodes[0], nodes[2])
-        guard let leaders = startStores(random.pick([30, 200]), on: nodes, trialClient, &random) else { return false }
-        limitLinks(toBytesPerSecond: random.number(1_000_000...2_000_000))
+        guard var leaders = startStores(random.pick([31, 201]), on: nodes, trialClient, &random) else { return false }
+        let rate = random.pick([1_000_000, 2_500_000, 12_500_000])
+        limitLinks(toBytesPerSecond: rate)
+        // The time of the window and the buffers, three times: 100 ms at 100 Mbit/s.
+        let limit = UInt64(1_250_000 * 1_000_000_000 / rate)
+        let quiet = QuietWriter(leaders.removeFirst(), on: home, trialClient, limit: limit, rule: .sharedLink)
+        let terms = leaders.map(\.core.term)
+        defer { checkNoElection(of: leaders, since: terms) }
         func burst() -> [UInt64] {
             (0..<1_200).map { trialClient.write(to: leaders[$0 % leaders.count], on: home, bytes: 4_096) }
         }
         _ = burst()
-        guard carries(1_200 * 4_096, of: leaders, from: home, to: away) else { return false }
+        guard carries(1_200 * 4_096, of: leaders, from: home, to: away, beside: quiet) else { return false }
         computers[away].kill("it is away")
         let missed = burst()
         guard reached("take a burst", advance(for: Self.healLimit) { missed.allSatisfy(trialClient.isOver) }) else {
             return false
         }
         computers[away].startSoon(after: 0)
-        return carries(1_200 * 4_096, of: leaders, from: home, to: away)
+        return carries(1_200 * 4_096, of: leaders, from: home, to: away, beside: quiet)
+    }
+
+    /// A command takes as long to cross the links as 16 MiB do at 20 Mbit/s, in one direction or in both.
+    func tryLongCommand(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
+        guard let started = startStores(3, on: nodes, trialClient, &random),
+            lead(started[1].creation.clusterID, nodes[1])
+        else { return false }
+        let leaders = started.compactMap { leader(of: $0.creation.clusterID) }
+        let terms = leaders.map(\.server.core.term)
+        limitLinks(toBytesPerSecond: 60_000)
+        network.settings.bufferBytes = random.pick([16 << 10, 1 << 20])
+        let sent = leaders.prefix(random.number(1...2)).map {
+            trialClient.write(to: $0.server, on: $0.host, bytes: 400_000)
+        }
+        let isTaken = advance(for: Self.healLimit) { [self] in
+            checkNoElection(of: leaders.map(\.server), since: terms)
+            return sent.allSatisfy { trialClient.answer($0) != nil }
+        }
+        return reached("take a long command", isTaken)
+    }
+
+    func checkNoElection(of leaders: [HostedServer], since terms: [Term]) {
+        for (leader, term) in zip(leaders, terms) where leader.core.role != .leader || leader.core.term != term {
+            fail(.calmUnderLoad, "\(leader.creation.id) has lost the lead that it had in term \(term)")
+        }
     }
 
     /// Starts clusters of `kv`, and has the first node lead them.
@@ -51,10 +82,16 @@ extension World {
     }
 
     /// Waits until all followers have caught up, and checks what one of them was sent meanwhile.
-    private func carries(_ lacking: Int, of leaders: [HostedServer], from home: Int, to other: Int) -> Bool {
+    private func carries(
+        _ lacking: Int, of leaders: [HostedServer], from home: Int, to other: Int, beside writer: QuietWriter
+    ) -> Bool {
+        var quiet = writer
         let before = network.bytesSent(from: home, to: other)
         wait(100_000_000)
         let isLevel = advance(for: Self.healLimit) { [self] in
+            quiet.check(in: self)
+            let queued = computers[home].serving?.kernel?.longestPeerQueue ?? 0
+            if queued > (256 + 32) << 10 { fail(.sharedLink, "n\(home + 1) has queued \(queued) bytes for one node") }
             let sent = network.bytesSent(from: home, to: other) - before
             if sent * 10 > lacking * 12 {
                 fail(.sharedLink, "n\(other + 1) lacks \(lacking) bytes, and is sent \(sent)")

@@ -78,6 +78,8 @@ extension World {
         case .secondFleet: trySecondFleet(nodes, trialClient, &random)
         case .tree: tryTree(nodes, trialClient, &random)
         case .fullLinks: tryFullLinks(nodes, trialClient, &random)
+        case .longCommand: tryLongCommand(nodes, trialClient, &random)
+        case .queryFlood: tryQueryFlood(nodes, trialClient, &random)
         case .churn: tryChurn(nodes, trialClient, &random)
         }
     }

@@ -84,16 +84,49 @@ public enum QueryBatch {
         }
         let count: UInt32 = try reader.integer()
         for _ in 0..<count {
-            let correlation: UInt64 = try reader.integer()
-            let length: UInt32 = try reader.integer()
-            let entry =
-                length & waitFlag == 0 ? nil : AppliedEntry(index: try reader.index(), term: try reader.term())
-            let count = Int(length & ~waitFlag)
-            guard count <= Limits.commandBytesMax else {
-                throw WireError(.limit, "a query of \(count) bytes, the limit is \(Limits.commandBytesMax)")
-            }
-            item(correlation, try reader.slice(count), entry)
+            let (correlation, query, entry) = try readQuery(from: &reader)
+            item(correlation, query, entry)
         }
         return (target, consistency)
+    }
+
+    @inline(__always)
+    private static func readQuery(
+        from reader: inout WireReader
+    ) throws(WireError) -> (correlation: UInt64, query: ByteBuffer, after: AppliedEntry?) {
+        let correlation: UInt64 = try reader.integer()
+        let length: UInt32 = try reader.integer()
+        let entry = length & waitFlag == 0 ? nil : AppliedEntry(index: try reader.index(), term: try reader.term())
+        let count = Int(length & ~waitFlag)
+        guard count <= Limits.commandBytesMax else {
+            throw WireError(.limit, "a query of \(count) bytes, the limit is \(Limits.commandBytesMax)")
+        }
+        return (correlation, try reader.slice(count), entry)
+    }
+
+    /// Reads the queries of a frame one by one.
+    package struct Cursor {
+        private var reader: WireReader
+        private var left: UInt32
+
+        /// - Parameter body: `decode` has read it without an error.
+        package init(verified body: ByteBuffer) {
+            var items = body
+            items.moveReaderIndex(forwardBy: headByteCount - 4)
+            left = items.readInteger(endianness: .little) ?? 0
+            reader = WireReader(items)
+        }
+
+        package var isEmpty: Bool { left == 0 }
+
+        package mutating func next() -> (correlation: UInt64, query: ByteBuffer)? {
+            guard left > 0 else { return nil }
+            left -= 1
+            // The frame was verified, so this does not throw.
+            return (try? readQuery(from: &reader)).map { ($0.correlation, $0.query) }
+        }
+
+        /// Skips all remaining queries, and returns their correlations.
+        package mutating func takeCorrelations() -> [UInt64] { (0..<left).compactMap { _ in next()?.correlation } }
     }
 }

@@ -81,6 +81,12 @@ public struct Hello: Equatable, Sendable {
 
     /// The feature of nodes that keep a roster, and answer which names they hold and how far their members are.
     public static let fleetFeature: UInt64 = 1
+    /// The feature of nodes that take chunks of a snapshot before they have requested them.
+    package static let earlyChunksFeature: UInt64 = 2
+    /// The feature of clients that don't need the queries of one frame answered from one state.
+    package static let separateQueriesFeature: UInt64 = 4
+    /// What a node of this release announces.
+    package static let nodeFeatures = fleetFeature | earlyChunksFeature
 
     public init(role: Role, version: FormatVersion = .wire, features: UInt64 = 0) {
         self.version = version

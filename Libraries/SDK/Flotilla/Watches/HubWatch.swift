@@ -52,7 +52,6 @@ package final class HubWatch: Sendable {
     /// See `WatchHub.progress(of:)`.
     package func progress() throws -> Int64? { try shift.withHub { $0.progress(of: number) } }
 
-    package func setWantsProgress(_ isWanted: Bool) throws {
-        try shift.withHub { $0.setWantsProgress(isWanted, for: number) }
-    }
+    /// See `WatchHub.setHurries(_:for:)`.
+    package func setHurries(_ hurries: Bool) { shift.setHurries(hurries, for: number) }
 }

@@ -26,7 +26,7 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
 
         private mutating func nextAnswer() async throws -> Machine.Answer {
             while true {
-                guard let answer = try await poller.ask(query) else { continue }
+                let answer = try await poller.askSharingTheWait(query)
                 var bytes = ByteBuffer()
                 answer.encode(into: &bytes)
                 poller.note(hasNews: bytes != last)

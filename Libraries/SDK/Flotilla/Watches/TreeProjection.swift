@@ -12,7 +12,8 @@ public final class TreeProjection<Value: Sendable>: Sendable {
         var values: [TreePath: Value] = [:]
         var unreadable: [TreePath: any Error] = [:]
         var revision: Int64 = 0
-        var waiters: [Int: Signal] = [:]
+        var waiters: [Int: Signal] = [:] { didSet { cursor?.setHurries(!waiters.isEmpty) } }
+        weak var cursor: WatchCursor? { didSet { cursor?.setHurries(!waiters.isEmpty) } }
         var lastWaiter = 0
     }
 
@@ -38,13 +39,14 @@ public final class TreeProjection<Value: Sendable>: Sendable {
     /// The paths that are missing from `values` because they can't be decoded, each with its error.
     public var unreadable: [TreePath: any Error] { state.withLock { $0.unreadable } }
 
-    /// The revision that it shows.
+    /// The revision that it shows. While only other paths change, it follows about once a second.
     public var revision: Int64 { state.withLock { $0.revision } }
 
     /// Waits until it shows a revision or a later one, such as the one that a put has returned.
     ///
     /// - Throws: `FlotillaError` with `timeout`; `CancellationError`.
     public func waitFor(_ wanted: Int64, timeout: Duration? = nil) async throws {
+        guard revision < wanted else { return }
         let (signal, deadline) = (Signal(), tree.deadline(after: timeout))
         let number = state.withLock { state in
             state.lastWaiter += 1
@@ -52,7 +54,6 @@ public final class TreeProjection<Value: Sendable>: Sendable {
             return state.lastWaiter
         }
         defer { state.withLock { $0.waiters[number] = nil } }
-        guard revision < wanted else { return }
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { [self] in
                 try await Task.sleep(until: deadline)
@@ -90,6 +91,7 @@ public final class TreeProjection<Value: Sendable>: Sendable {
     }
 
     private func applyChanges(of cursor: WatchCursor) async throws -> Never {
+        state.withLock { $0.cursor = cursor }
         var waiting: [Tree.Change] = []
         while true {
             let page = try await cursor.next()

@@ -18,6 +18,8 @@ final class WatchCursor: Sendable {
 
     func leave() { watch.leave() }
 
+    func setHurries(_ hurries: Bool) { watch.setHurries(hurries) }
+
     /// Waits for the next changes. The page may be empty.
     func next() async throws -> Tree.ChangePage {
         do {

@@ -17,6 +17,8 @@ final class WatchDesk: Sendable {
             var hub: WatchHub
             var wakes: [Int: Wake] = [:]
             var isOver = false
+            /// Gives up the query that waits for news.
+            var interrupt: (@Sendable () -> Void)?
             var failure: (any Error)?
         }
 
@@ -26,7 +28,8 @@ final class WatchDesk: Sendable {
 
         /// - Returns: the number of the watch; `nil` if the shift is over.
         fileprivate func add(_ wake: @escaping Wake, _ add: (inout WatchHub) -> Int) -> Int? {
-            state.withLock { state in
+            defer { interruptIfNeeded() }
+            return state.withLock { state in
                 guard !state.isOver else { return nil }
                 let number = add(&state.hub)
                 state.wakes[number] = wake
@@ -41,6 +44,28 @@ final class WatchDesk: Sendable {
             }
         }
 
+        func setHurries(_ hurries: Bool, for number: Int) {
+            state.withLock { $0.hub.setHurries(hurries, for: number) }
+            interruptIfNeeded()
+        }
+
+        private func interruptIfNeeded() { state.withLock { $0.hub.needsNewRequest ? $0.interrupt.take() : nil }?() }
+
+        /// - Throws: also `CancellationError`, if the hub needs another request.
+        private func ask(_ request: Tree.ChangeRequest, _ poller: inout WatchPoller<Tree>) async throws -> Tree.Reply? {
+            guard request.waitsForNews else { return try await poller.ask(.changes(request)) }
+            let task = Task { [poller] in
+                var poller = poller
+                return (reply: try await poller.ask(.changes(request)), poller: poller)
+            }
+            state.withLock { $0.interrupt = { task.cancel() } }
+            defer { state.withLock { $0.interrupt = nil } }
+            interruptIfNeeded()
+            let result = try await task.value
+            poller = result.poller
+            return result.reply
+        }
+
         func withHub<Value: Sendable>(_ body: (inout WatchHub) -> Value) throws -> Value {
             try state.withLock { state in
                 if let failure = state.failure { throw failure }
@@ -52,9 +77,15 @@ final class WatchDesk: Sendable {
             var poller = poller
             hubCount.add(1, ordering: .relaxed)
             defer { hubCount.subtract(1, ordering: .relaxed) }
+            var waitsFrom = ContinuousClock.now
             do {
-                while let request = nextRequest() {
-                    guard let reply = try await poller.ask(.changes(request)) else { continue }
+                while let request = nextRequest(mayWait: waitsFrom <= .now) {
+                    var reply: Tree.Reply?
+                    do { reply = try await ask(request, &poller) } catch is CancellationError {
+                        // A query that was given up stays in the node for a while, so that must be rare.
+                        waitsFrom = .now + .seconds(1)
+                    }
+                    guard let reply else { continue }
                     let (result, wakes) = state.withLock { state in
                         state.hub.bufferLimit = bufferBytes / hubCount.load(ordering: .relaxed)
                         let result = state.hub.receive(reply)
@@ -72,9 +103,9 @@ final class WatchDesk: Sendable {
             }
         }
 
-        private func nextRequest() -> Tree.ChangeRequest? {
+        private func nextRequest(mayWait: Bool) -> Tree.ChangeRequest? {
             state.withLock { state in
-                let request = state.hub.request()
+                let request = state.hub.request(mayWait: mayWait)
                 state.isOver = request == nil
                 return request
             }

@@ -37,6 +37,19 @@ struct WatchPoller<Machine: StateMachine>: Sendable {
 
     mutating func note(hasNews: Bool, hasMore: Bool = false) {
         pace.answered(at: lastIndex, hasNews: hasNews, hasMore: hasMore, now: .now - start)
+        if pace.hasFoundLag { cluster.avoidLaggingMember() }
+    }
+
+    /// Asks until there is an answer. Of all pollers of a client that call this for one cluster, only one waits in the node.
+    mutating func askSharingTheWait(_ query: Machine.Query) async throws -> Machine.Answer {
+        let shared = cluster.identity.map { cluster.client.companion("entries of \($0)") { SharedWait() } }
+        let isLookout = pace.step.after == nil ? false : try await shared?.begin(after: lastIndex) ?? false
+        var answer: Machine.Answer?
+        defer { if isLookout { shared?.end(at: lastIndex, hasFailed: answer == nil && !Task.isCancelled) } }
+        while true {
+            answer = try await ask(query)
+            if let answer { return answer }
+        }
     }
 }
 

@@ -18,7 +18,8 @@ public struct ClientConfiguration: Sendable {
     /// How many connections the client keeps to each node, 1 to 64. 1 by default; more seldom help, since throughput
     /// falls with the number of sockets.
     public var connectionsPerNode = 1
-    /// How many commands and queries may be in flight to all clusters together. 8,192 by default.
+    /// How many commands and queries may be in flight to all clusters together. 8,192 by default. When they are used
+    /// up, clusters that have few of them get 3 % more.
     public var openCommands = Limits.openCommandsPerConnection
     /// How many bytes of commands and queries may be in flight; a single longer one may be, too. 32 MiB by default.
     public var openCommandBytes = Limits.openCommandBytesPerConnection
@@ -41,8 +42,8 @@ public struct ClientConfiguration: Sendable {
     /// The store of the node at the endpoint. The client looks for it only there and at its members: the node may be about
     /// to join another store, whose cluster has the same name.
     package var ownStore: ClusterName?
-    /// How long a leader may leave everything unanswered before the client asks the other nodes who leads. 1 second by
-    /// default.
+    /// How long a leader may leave everything unanswered before the client asks the other nodes who leads. A connection
+    /// that is silent for three times as long is replaced. 1 second by default.
     public var suspicionTimeout: Duration = .seconds(1)
     /// The directory with the client's certificate and key, and with the authorities that it believes: `tls.crt`, `tls.key` and
     /// `ca.crt`, as `flotilla certs` makes them. `nil` by default: connections are not encrypted. The files may change while the

@@ -139,3 +139,18 @@ extension FlotillaClient {
             .internalError, "the node answered a frame of type \(request.frameType) with one that is no answer to it")
     }
 }
+
+extension FlotillaClient {
+    /// Has a server keep its log from an index on, as `readLog` does, but without sending entries. Nodes before 0.4 send them.
+    package func holdLog(from index: LogIndex, of server: ServerPlace) async throws {
+        let request = ClientRequest.archive(.readLog(server.uid, from: index, timeoutMilliseconds: 0))
+        let deadline = NIODeadline.now() + configuration.timeout.timeAmount
+        let _: ClientResponse = try await onLoop { core, complete in
+            core.send(request, to: server.address, deadline: deadline, hasTrailingFlag: true, complete: complete)
+        }
+    }
+
+    /// Gives requests up to a minute more while long answers arrive on their connection. On a slow link they would
+    /// otherwise time out and be repeated, while their first answers still fill the link.
+    package func waitBehindLongAnswers() { eventLoop.execute { [core] in core.value.waitsBehindLongAnswers = true } }
+}

@@ -41,16 +41,31 @@ extension ClientCore {
         guard security != nil || configuration.certsDirectory == nil else { return link }
         // The failure is too long ago to mean anything now.
         if let failedAt = link.failedAt, failedAt + Self.failureMemory < .now() { link.failedAt = nil }
-        let connection = NodeConnection(
-            number: takeConnectionNumber(), clientNumber: clientNumber,
-            welcomeTime: configuration.connectTimeout.timeAmount, delegate: self)
+        let connection = makeConnection(to: link.key.address)
         link.state = .connecting(connection)
-        dial(connection, at: link.key.address, security)
+        if mayBeBehindBalancer(link) { searchBalancerSoon(beside: connection) }
+        dial(connection, security)
         return link
     }
 
+    private func makeConnection(to address: NodeAddress) -> NodeConnection {
+        NodeConnection(
+            number: takeConnectionNumber(), address: address, clientNumber: clientNumber,
+            welcomeTime: configuration.connectTimeout.timeAmount, delegate: self)
+    }
+
+    /// Opens a connection that belongs to no link.
+    ///
+    /// - Parameter ended: gets it once it is welcomed, or `nil`. It must close the connection or give it to a link.
+    func dialSpare(at address: NodeAddress, ended: @escaping (NodeConnection?) -> Void) {
+        let connection = makeConnection(to: address)
+        spares[connection.number] = (connection, ended)
+        dial(connection, security)
+    }
+
     /// - Parameter security: `nil` for a plain connection.
-    private func dial(_ connection: NodeConnection, at address: NodeAddress, _ security: TLSSettings?) {
+    private func dial(_ connection: NodeConnection, _ security: TLSSettings?) {
+        let address = connection.address
         let bound = NIOLoopBound(connection, eventLoop: eventLoop)
         let limit = configuration.connectTimeout.timeAmount
         let bootstrap = ClientBootstrap(group: eventLoop)
@@ -74,7 +89,7 @@ extension ClientCore {
                 if let failure = error as? TLSFailure {
                     let mayBePlain = self.configuration.takesPlainNodes && security != nil && failure.isFinal
                     guard mayBePlain, !self.isShutDown else { return connection.refused(failure) }
-                    return self.dial(connection, at: address, nil)
+                    return self.dial(connection, nil)
                 }
                 let text = ConnectFailure(error).text(of: self.title(of: address))
                 connection.connectFailed(FlotillaError(.unreachable, text))
@@ -90,6 +105,8 @@ extension ClientCore {
     }
 
     func connection(_ connection: NodeConnection, welcomedBy node: Hello.Node) {
+        if endpoints == [connection.address] { balancer.reached(node.name) }
+        if let spare = spares.removeValue(forKey: connection.number) { return spare.ended(connection) }
         guard let link = link(of: connection) else { return }
         guard let earlier = link.lastNode, earlier != node.id, !endpoints.contains(link.key.address) else {
             return use(connection, to: node, for: link)
@@ -123,6 +140,7 @@ extension ClientCore {
 
     private func use(_ connection: NodeConnection, to node: Hello.Node, for link: NodeLink) {
         link.lastNode = node.id
+        if connection.address == link.key.address { link.wasReachedDirectly = true }
         logger.debug("connected", metadata: ["node": "\(node.name)", "address": "\(link.key.address)"])
         counters.connectionsOpened += 1
         link.state = .ready(connection)
@@ -155,6 +173,16 @@ extension ClientCore {
     }
 
     func connectionClosed(_ connection: NodeConnection, error: FlotillaError) {
+        spares.removeValue(forKey: connection.number)?.ended(nil)
+        guard let link = link(of: connection), connection.node == nil, !connection.isRefused, mayBeBehindBalancer(link)
+        else {
+            return linkFailed(with: connection, error)
+        }
+        searchBalancer { self.linkFailed(with: connection, error) }
+    }
+
+    /// Does nothing if the link has another connection by now.
+    private func linkFailed(with connection: NodeConnection, _ error: FlotillaError) {
         guard let link = link(of: connection) else { return }
         let wasReady = link.connection != nil
         if wasReady {
@@ -196,7 +224,7 @@ extension ClientCore {
         link.key.lane == 0 && link.connection == nil && link.key.address == connection.node?.address
     }
 
-    private func link(of connection: NodeConnection) -> NodeLink? {
+    func link(of connection: NodeConnection) -> NodeLink? {
         links.first { link in
             switch link.state {
             case .connecting(connection), .ready(connection): true

@@ -7,6 +7,8 @@ struct PendingRequest {
     /// The node that must answer; `nil` for any node at the address.
     var node: NodeName?
     var deadline: NIODeadline
+    /// A flag behind the request, which nodes of earlier releases ignore.
+    var hasTrailingFlag = false
     var complete: (Result<ClientResponse, FlotillaError>) -> Void
 }
 
@@ -14,9 +16,11 @@ extension ClientCore {
     /// Sends a request to a node, as soon as it is connected.
     func send(
         _ request: ClientRequest, to address: NodeAddress, node: NodeName? = nil, deadline: NIODeadline,
+        hasTrailingFlag: Bool = false,
         complete: @escaping (Result<ClientResponse, FlotillaError>) -> Void
     ) {
-        let pending = PendingRequest(request: request, node: node, deadline: deadline, complete: complete)
+        let pending = PendingRequest(
+            request: request, node: node, deadline: deadline, hasTrailingFlag: hasTrailingFlag, complete: complete)
         guard !isShutDown else {
             complete(.failure(FlotillaError(.shuttingDown, "the client was shut down")))
             return
@@ -54,7 +58,8 @@ extension ClientCore {
             for pending in waiting { pending.complete(.failure(FlotillaError(.unreachable, reason))) }
         }
         guard let connection = link.connection else { return }
-        let late = connection.requests.filter { $0.value.deadline <= now }
+        let grace: TimeAmount = waitsBehindLongAnswers && connection.watch.isReceivingBulk ? .seconds(60) : .zero
+        let late = connection.requests.filter { $0.value.deadline <= now - grace }
         for (number, pending) in late.sorted(by: { $0.key < $1.key }) {
             // A callback may have closed the connection, which answers all of its requests.
             guard connection.requests.removeValue(forKey: number) != nil else { continue }

@@ -22,6 +22,8 @@ final class NodeConnection: ChannelInboundHandler {
 
     /// Identifies the connection within the client.
     let number: Int
+    /// The address that was dialled.
+    let address: NodeAddress
     private let clientNumber: UInt64
     private let welcomeTime: TimeAmount
     private weak var delegate: (any NodeConnectionDelegate)?
@@ -41,13 +43,23 @@ final class NodeConnection: ChannelInboundHandler {
     /// The requests that are not answered yet, by correlation.
     var requests: [UInt64: PendingRequest] = [:]
     private var nextCorrelation: UInt64 = 1
+    var watch = ConnectionWatch()
+    private(set) var writtenBytes = 0
+    /// How many bytes the socket had taken at the last tick; `nil` if it had taken all.
+    private var takenBytes: Int?
 
-    init(number: Int, clientNumber: UInt64, welcomeTime: TimeAmount, delegate: any NodeConnectionDelegate) {
+    init(
+        number: Int, address: NodeAddress, clientNumber: UInt64, welcomeTime: TimeAmount,
+        delegate: any NodeConnectionDelegate
+    ) {
         self.number = number
+        self.address = address
         self.clientNumber = clientNumber
         self.welcomeTime = welcomeTime
         self.delegate = delegate
     }
+
+    var hasRequestWithDeadline: Bool { requests.values.contains { $0.deadline < .distantFuture } }
 
     /// Whether the connection can take more data without piling it up in memory.
     var isWritable: Bool { context?.channel.isWritable ?? false }
@@ -56,6 +68,8 @@ final class NodeConnection: ChannelInboundHandler {
     ///
     /// Short frames are copied into one buffer. That costs less than a write to the channel for each.
     func write(_ frame: ByteBuffer) {
+        writtenBytes += frame.readableBytes
+        watch.wrote(frameOf: frame.readableBytes)
         let isShort = frame.readableBytes <= Self.gatheredBytes / 16
         if !isShort || gathered.readableBytes + frame.readableBytes > Self.gatheredBytes { writeGathered() }
         if isShort { gathered.writeRaw(frame) } else { context?.write(wrapOutboundOut(frame), promise: nil) }
@@ -72,6 +86,14 @@ final class NodeConnection: ChannelInboundHandler {
     func flush() {
         writeGathered()
         context?.flush()
+    }
+
+    /// Counts it as a sign of life if the socket has taken bytes that had to wait.
+    func noteUploadProgress() {
+        // Options fail only on a channel that is closing.
+        let waiting = (try? context?.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
+        if let takenBytes, writtenBytes - waiting > takenBytes { watch.heard() }
+        takenBytes = waiting > 0 ? writtenBytes - waiting : nil
     }
 
     /// Sends a request, and remembers it until it is answered.
@@ -91,6 +113,7 @@ final class NodeConnection: ChannelInboundHandler {
         var buffer = ByteBuffer()
         buffer.writeFrame(pending.request.frameType, correlation: correlation) { buffer in
             pending.request.encodeBody(into: &buffer)
+            if pending.hasTrailingFlag { buffer.writeBool(true) }
         }
         write(buffer)
         flush()
@@ -144,7 +167,9 @@ final class NodeConnection: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard failure == nil else { return }
-        frames.append(unwrapInboundIn(data))
+        let bytes = unwrapInboundIn(data)
+        watch.heard(bytes: bytes.readableBytes)
+        frames.append(bytes)
         do {
             while failure == nil, let (header, body) = try frames.next() {
                 if node == nil {
@@ -169,6 +194,7 @@ final class NodeConnection: ChannelInboundHandler {
         guard context !== self.context else { return }
         guard self.context == nil, !isReported else { return context.close(promise: nil) }
         self.context = context
+        context.channel.keepSendQueueShort()
         greet(context)
     }
 
@@ -177,7 +203,9 @@ final class NodeConnection: ChannelInboundHandler {
             self?.close(FlotillaError(.unreachable, "connected, but no welcome came in time"))
         }
         var buffer = ByteBuffer()
-        buffer.writeFrame(.hello) { Hello(role: .client(clientNumber)).encode(into: &$0) }
+        buffer.writeFrame(.hello) {
+            Hello(role: .client(clientNumber), features: Hello.separateQueriesFeature).encode(into: &$0)
+        }
         write(buffer)
         flush()
     }

@@ -26,6 +26,8 @@ final class NodeLink {
     var backOff: BackOff
     /// The node that was last connected here; `nil` before the first one.
     var lastNode: NodeID?
+    /// Whether a connection to this address has ever worked. Otherwise the node may be behind a load balancer.
+    var wasReachedDirectly = false
     /// Whether the node is sending its list of nodes, and when it has last sent one.
     var isListingNodes = false
     var nodesListedAt: NIODeadline?
@@ -49,6 +51,11 @@ final class NodeLink {
     /// The connection, once the node has sent its welcome.
     var connection: NodeConnection? {
         if case .ready(let connection) = state { connection } else { nil }
+    }
+
+    /// The connection that is being opened.
+    var attempt: NodeConnection? {
+        if case .connecting(let connection) = state { connection } else { nil }
     }
 
     /// The node at the other end, while connected.

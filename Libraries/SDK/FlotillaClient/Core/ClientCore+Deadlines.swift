@@ -7,6 +7,7 @@ extension ClientCore {
     func ensureSweep() {
         guard !sweepScheduled, !isShutDown else { return }
         sweepScheduled = true
+        ensureWatching()
         eventLoop.assumeIsolated().scheduleTask(in: Self.sweepInterval) {
             self.sweepScheduled = false
             self.sweep(.now())
@@ -16,6 +17,7 @@ extension ClientCore {
     private func sweep(_ now: NIODeadline) {
         expireOperations(now)
         expireWaiters { $0.deadline <= now }
+        admitWaitersOfSmallRoutes()
         let patience = configuration.suspicionTimeout.timeAmount
         for cluster in clusters {
             if !cluster.leaderWaiters.isEmpty { expireLeaderWaiters(cluster, now) }
@@ -26,10 +28,18 @@ extension ClientCore {
         endTurn()
         let idle =
             table.openCount == 0 && clusters.allSatisfy { $0.leaderWaiters.isEmpty && $0.sessionWaiters.isEmpty }
-            && links.allSatisfy { $0.waiting.isEmpty && ($0.connection?.requests.isEmpty ?? true) }
+            && links.allSatisfy { $0.waiting.isEmpty && !($0.connection?.hasRequestWithDeadline ?? false) }
         guard idle else { return ensureSweep() }
         submissions.dropSpares()
         for cluster in clusters { cluster.silentSince = nil }
+    }
+
+    private func admitWaitersOfSmallRoutes() {
+        guard submissions.hasContendingRoutes else { return }
+        drain()
+        submissions.admitWaitersOfSmallRoutes(
+            open: table.open { _ in true }.map { (table[$0].route, table[$0].length) })
+        drain()
     }
 
     private func expireOperations(_ now: NIODeadline) {
@@ -42,7 +52,9 @@ extension ClientCore {
             let (cluster, _) = route(table[number].route)
             let slot = table[number]
             // Another member may answer the next query.
-            if slot.isSent, slot.kind == .localQuery { cluster.local = nil }
+            if slot.isSent, slot.kind == .localQuery, let member = cluster.local.take() {
+                cluster.timedOutMember = member
+            }
             if slot.isSent, seen.insert(ObjectIdentifier(cluster)).inserted { suspected.append(cluster) }
             finish(
                 number, abandonedBecause: reasonOfExpiry(slot, cluster, &reasons),

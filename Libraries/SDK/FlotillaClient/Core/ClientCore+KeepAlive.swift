@@ -24,8 +24,11 @@ extension ClientCore {
         }
         cluster.session.isSendingKeepAlive = true
         let sent = NIODeadline.now()
+        if cluster.silentSince == nil { cluster.silentSince = sent }
+        // A second one would only wait behind the first, so it is repeated no sooner than the next is due.
+        let patience = max(Self.openingTime, .nanoseconds(cluster.session.lease.nanoseconds / 3))
         connection.send(
-            PendingRequest(request: .keepSessions(leader.uid, [id]), deadline: sent + Self.openingTime) { result in
+            PendingRequest(request: .keepSessions(leader.uid, [id]), deadline: sent + patience) { result in
                 guard cluster.session.isCurrent(number) else { return }
                 cluster.session.isSendingKeepAlive = false
                 switch result {
@@ -51,11 +54,7 @@ extension ClientCore {
             dropSession(of: cluster)
             return flush(cluster)
         }
-        if error.isCertainlyNotApplied {
-            cluster.deposed(leader.uid, hint: error.leader)
-        } else {
-            suspectLeader(of: cluster)
-        }
+        if error.isCertainlyNotApplied { cluster.deposed(leader.uid, hint: error.leader) }
         eventLoop.assumeIsolated().scheduleTask(in: cluster.session.backOff.next()) {
             self.keepSessionAlive(of: cluster)
         }

@@ -117,7 +117,7 @@ extension ClientCore {
             }
             cluster.addressesRefusing = []
             if let known = cluster.located, known.cluster != located.cluster { dropSession(of: cluster) }
-            let termBefore = cluster.term
+            let (termBefore, leaderBefore) = (cluster.term, cluster.leader)
             let homeBefore = homeMember(of: cluster)?.uid
             let before = (cluster.located?.cluster, cluster.located?.machine)
             let namesLeader = cluster.adopt(located, from: address, home: configuration.home)
@@ -136,6 +136,7 @@ extension ClientCore {
                 cluster.leaderWaiters = []
                 for waiter in waiters { waiter.complete(.success(located)) }
                 resendToLeader(of: cluster)
+                if let former = leaderBefore, former.uid != cluster.leader?.uid { abandonSessionRequests(to: former) }
                 stopLocatingIfFound(cluster)
                 if let leader = cluster.leader, leader.uid != cluster.session.attachedTo { reattach(cluster) }
             }

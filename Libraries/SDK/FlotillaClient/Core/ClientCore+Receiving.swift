@@ -53,6 +53,7 @@ extension ClientCore: NodeConnectionDelegate {
             if operation.route != route {
                 route = operation.route
                 cluster = noteAnswer(fromRoute: route)
+                cluster?.answeredIndex = index
                 isLeaderNoted = false
             }
             if !isLeaderNoted, operation.kind.isForLeader {

@@ -49,12 +49,30 @@ extension ClientCore {
         return frame
     }
 
+    /// The operations that wait for their answer on a connection.
+    func sent(over connection: NodeConnection) -> [Int] {
+        table.open { if case .sent(connection.number) = $0.state { true } else { false } }
+    }
+
+    /// Stops waiting for what a former leader says about a session, so that the new leader is asked at once.
+    func abandonSessionRequests(to former: Target) {
+        guard let connection = link(former.address, lane: 0).connection else { return }
+        let error = FlotillaError(.notLeader, "another member leads by now")
+        let numbers = connection.requests.compactMap { number, pending -> UInt64? in
+            switch pending.request {
+            case .keepSessions(former.uid, _), .openSession(former.uid, _, _),
+                .openSessionWithLease(former.uid, _, _, _):
+                number
+            default: nil
+            }
+        }
+        for number in numbers.sorted() { connection.requests.removeValue(forKey: number)?.complete(.failure(error)) }
+    }
+
     /// Handles the operations that were sent over a lost connection: sends them again if that is safe, and fails the
     /// others.
     func retryOrFailOperations(of connection: NodeConnection, _ error: FlotillaError) {
-        let lost = table.open { slot in
-            if case .sent(connection.number) = slot.state { true } else { false }
-        }
+        let lost = sent(over: connection)
         resendUncertain(lost.filter { table[$0].isSafeToResend })
         for number in lost where table[number].isSent {
             finish(number, abandonedBecause: error, what: "\(error.message) after it was sent")
@@ -76,7 +94,9 @@ extension ClientCore {
 
     /// Called when a leader has been silent for too long. Asks the other nodes who leads, if anything waits for it.
     func suspectSilentLeader(of cluster: ClusterRoute, _ now: NIODeadline) {
-        let isWaiting = !table.open(ofRoutes: cluster.routeNumbers) { $0.isSent && $0.kind.isForLeader }.isEmpty
+        let isWaiting =
+            cluster.session.isSendingKeepAlive
+            || !table.open(ofRoutes: cluster.routeNumbers) { $0.isSent && $0.kind.isForLeader }.isEmpty
         cluster.silentSince = isWaiting ? now : nil
         if isWaiting { suspectLeader(of: cluster) }
     }

@@ -36,7 +36,7 @@ extension ClientCore {
     }
 
     private func write(_ cluster: ClusterRoute, lane: Int, kind: OperationKind) {
-        guard let target = cluster.target(of: kind) else {
+        guard let target = target(of: kind, in: cluster) else {
             startLocating(cluster)
             return
         }

@@ -15,6 +15,7 @@ extension ClientCore {
         }
         let (inbox, arrivals) = SessionInbox.make()
         cluster.listeners.append(inbox)
+        ensureWatching()
         // Without listeners, the client did not attach the session again after changes of connections and leaders.
         if cluster.session.attachedTo == nil || cluster.session.attachedTo != cluster.leader?.uid {
             reattach(cluster)

@@ -25,6 +25,7 @@ extension ClientCore {
             case .idle, .closed: link.state = .closed
             }
         }
+        for spare in spares.values { spare.connection.close(Self.closed) }
         checkReachableWaiters()
     }
 

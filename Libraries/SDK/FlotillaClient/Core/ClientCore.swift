@@ -27,6 +27,7 @@ import NIOCore
 /// - `+Deadlines`, `+Shutdown`: how operations end without an answer.
 /// - `+Connecting`, `+NodeDiscovery`, `+NodeRequests` (in Connections): connections to nodes, finding the nodes of the
 ///   fleet, and requests other than commands and queries.
+/// - `+SilentConnections`, `+Balancer`, `+LaggingMembers`: ways around nodes that are silent, out of reach or behind.
 final class ClientCore {
     /// How often deadlines are checked while something is open.
     static let sweepInterval = TimeAmount.milliseconds(20)
@@ -66,6 +67,13 @@ final class ClientCore {
     var pipelines: [Int: PipelineRecord] = [:]
     /// In the order of their first use. There are few.
     var links: [NodeLink] = []
+    /// Connections that are being opened and belong to no link, by their numbers.
+    var spares: [Int: (connection: NodeConnection, ended: (NodeConnection?) -> Void)] = [:]
+    var balancer = BalancerSearch()
+    /// Whether the next tick for the connections is scheduled.
+    var isWatching = false
+    /// See `FlotillaClient.waitBehindLongAnswers`.
+    var waitsBehindLongAnswers = false
     var isShutDown = false
     /// The nodes that other nodes have named, with the addresses that they gave.
     var knownNodes: [NodeName: NodeAddress] = [:]

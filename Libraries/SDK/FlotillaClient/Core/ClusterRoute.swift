@@ -66,6 +66,12 @@ final class ClusterRoute {
     private static let earlierAnswersMax = 8
     /// The server that local queries go to: the one on the client's own node, or else the first that has answered.
     var local: Target?
+    /// The member at which a local query has last timed out.
+    var timedOutMember: Target?
+    /// Set while that member is known to be behind.
+    var laggingMember: Target?
+    /// The index of a recent answer.
+    var answeredIndex = LogIndex.zero
     var leaderWaiters: [LeaderWaiter] = []
     /// The next round of questions where the cluster is; `nil` if the client is not looking for it.
     var nextLocating: Scheduled<Void>?
@@ -128,9 +134,6 @@ final class ClusterRoute {
 
     /// Whether local queries wait.
     var wantsLocal: Bool { lanes.contains { !$0[OperationKind.localQuery.rawValue].isEmpty } }
-
-    /// The server that operations of this kind are sent to.
-    func target(of kind: OperationKind) -> Target? { kind == .localQuery ? local : leader }
 
     /// The addresses of the known members.
     var memberAddresses: [NodeAddress] { located?.configuration.members.map(\.address) ?? [] }

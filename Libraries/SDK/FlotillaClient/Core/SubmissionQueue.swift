@@ -209,6 +209,36 @@ final class SubmissionQueue: Sendable {
         }
     }
 
+    /// Whether operations wait for room that those of another route may have.
+    var hasContendingRoutes: Bool { state.withLock { !$0.waiters.isEmpty && $0.routes.count > 1 } }
+
+    /// Lets routes with few open operations exceed the limits by about 3 %, so that a cluster that is flooded or has no
+    /// leader can't block the others. The caller must call `take` afterwards.
+    func admitWaitersOfSmallRoutes(open: [(route: Int, bytes: Int)]) {
+        state.withLock { state in
+            let byteLimit = min(state.room.byteLimit, .max / 2)
+            var slots = Share(limit: state.room.countLimit + state.room.countLimit / 31)
+            var bytes = Share(limit: byteLimit + byteLimit / 31)
+            func charge(_ route: Int, _ length: Int) {
+                slots.charge(1, to: route)
+                bytes.charge(length, to: route)
+            }
+            for operation in open { charge(operation.route, operation.bytes) }
+            // The operations of one route keep their order.
+            var isRefused = [Bool](repeating: false, count: state.routes.count)
+            for waiter in exchange(&state.waiters, with: []) {
+                let (route, length) = (waiter.route, waiter.item.readableBytes)
+                if !isRefused[route], slots.admits(1, for: route), bytes.admits(length, for: route) {
+                    charge(route, length)
+                    state.admit(waiter)
+                } else {
+                    isRefused[route] = true
+                    state.waiters.append(waiter)
+                }
+            }
+        }
+    }
+
     /// Takes the memory of a frame that is not used any more. New memory would cost more than writing the frame.
     func recycle(_ buffer: ByteBuffer) {
         guard buffer.capacity <= SubmittedFrame.byteTarget else { return }

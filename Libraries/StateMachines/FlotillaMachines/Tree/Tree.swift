@@ -6,7 +6,7 @@ import NIOCore
 ///
 /// Each command that changes keys makes one *revision*. Clients can read earlier revisions, and ask for the changes
 /// since one, until these are *compacted*. A key can expire, or end with a lease or with another key.
-public struct Tree: StateMachine {
+public struct Tree: StateMachine, MachineWithScans {
     public static var registryName: String { "tree" }
     public static var hasComparableSnapshots: Bool { true }
 

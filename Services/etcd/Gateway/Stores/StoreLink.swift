@@ -17,13 +17,12 @@ final class StoreLink: Sendable {
     /// These turns pass on after a second, so a slow client can't keep them.
     let longRanges: Turns
     let longRevisions: Turns
-    /// All clusters of a node wait while it scans.
+    /// A scan may have a long answer, and the store's other requests wait behind it.
     private let scans: Turns
-    /// All other commands and queries. More at a time would gain no speed.
+    /// Scans that need no leader must not wait behind those that wait for one.
+    private let staleScans: Turns
+    /// More commands at a time would gain no speed, and renewals of leases would wait behind them.
     private let commands: Turns
-    private let queries: Turns
-    /// A lease must not end because its renewal waits behind a flood of writes.
-    private let renewals: Turns
     private let clusterID: UInt64
     private let memberID: UInt64
     private let seen = Mutex(Seen())
@@ -35,8 +34,7 @@ final class StoreLink: Sendable {
         (longRanges, longRevisions) = (
             Turns(2, longest: .seconds(1), on: loop), Turns(1, longest: .seconds(1), on: loop)
         )
-        (scans, commands, queries) = (Turns(8, on: loop), Turns(256, on: loop), Turns(64, on: loop))
-        renewals = Turns(64, on: loop)
+        (scans, staleScans, commands) = (Turns(8, on: loop), Turns(8, on: loop), Turns(256, on: loop))
     }
 
     func header(at revision: Int64) -> ResponseHeader {
@@ -51,7 +49,7 @@ final class StoreLink: Sendable {
 
     /// - Throws: also the tree's refusal.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
-        let turns = if case .keepAlive = command { renewals } else { command.mayScan ? scans : commands }
+        let turns: Turns? = if case .keepAlive = command { nil } else { command.mayScan ? scans : commands }
         let result = try await turns.take(within: RequestLimits.time) { try await tree.process(command) }
         try accept(result.reply, result.index, result.term)
         return result.reply
@@ -62,10 +60,13 @@ final class StoreLink: Sendable {
     func ask(
         _ query: Tree.Query, mayBeStale: Bool = false, timeout: Duration? = nil
     ) async throws -> QueryResult<Tree.Reply> {
-        let result = try await (query.mayScan ? scans : queries).take(within: timeout ?? RequestLimits.time) {
-            if mayBeStale, let local = await askAnyMember(query) { return local }
-            return try await tree.ask(query, timeout: timeout)
-        }
+        let (mayScan, time) = (query.mayScan, timeout ?? RequestLimits.time)
+        let local =
+            mayBeStale ? try await (mayScan ? staleScans : nil).take(within: time) { await askAnyMember(query) } : nil
+        let result =
+            if let local { local } else {
+                try await (mayScan ? scans : nil).take(within: time) { try await tree.ask(query, timeout: timeout) }
+            }
         try accept(result.answer, result.index, result.term)
         return result
     }
@@ -73,18 +74,27 @@ final class StoreLink: Sendable {
     /// - Returns: `nil` if the member is behind or silent. The leader is asked then.
     private func askAnyMember(_ query: Tree.Query) async -> QueryResult<Tree.Reply>? {
         let seen = seen.withLock { $0 }
-        let entry = AppliedEntry(index: seen.index)
-        // After a timeout the client looks for another member. An error that lasts comes again from the leader.
-        for _ in 0..<2 {
-            if let result = try? await tree.ask(query, consistency: .local, after: entry, timeout: .milliseconds(400)) {
-                return result.answer.revision >= seen.revision ? result : nil
-            }
+        do {
+            let result = try await tree.ask(
+                query, consistency: .local, after: AppliedEntry(index: seen.index), timeout: .milliseconds(800))
+            return result.answer.revision >= seen.revision ? result : nil
+        } catch {
+            if (error as? FlotillaError)?.code == .timeout { tree.avoidLaggingMember() }
+            // An error that lasts comes again from the leader.
+            return nil
         }
-        return nil
     }
 
     private func accept(_ reply: Tree.Reply, _ index: LogIndex, _ term: Term) throws {
         seen.withLock { ($0.index, $0.term) = (max($0.index, index), max($0.term, term)) }
         if case .refused(let refusal) = reply.outcome { throw refusal }
+    }
+}
+
+extension Turns? {
+    /// Without turns, the work runs at once.
+    fileprivate func take<Value>(within time: Duration, _ work: () async throws -> Value) async throws -> Value {
+        guard let turns = self else { return try await work() }
+        return try await turns.take(within: time, work)
     }
 }

@@ -204,11 +204,11 @@ final class WatchStream {
     private func answerProgressRequest() throws {
         guard let wanted = wantedProgress else { return }
         lookout = lookout ?? watches.values.first
-        try lookout?.cursor.setWantsProgress(true)
+        lookout?.cursor.setHurries(true)
         guard let revision = watches.isEmpty ? wanted : try lookout?.cursor.progress(), revision >= wanted,
             try watches.values.allSatisfy({ try $0.cursor.progress() == revision })
         else { return }
-        try lookout?.cursor.setWantsProgress(false)
+        lookout?.cursor.setHurries(false)
         wantedProgress = nil
         try answer(Self.noID, at: revision)
     }

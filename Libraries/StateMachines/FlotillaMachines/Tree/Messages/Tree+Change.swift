@@ -69,6 +69,9 @@ extension Tree {
         public var ranges: [KeyRange]
         /// The most changes; 0 for a full page.
         public var limit: Int
+        /// Whether a node may hold the answer back while it would have no changes. This is one more byte behind the
+        /// query. Only `Tree.queryToRepeat` reads it, and nodes before 0.4 ignore it.
+        package var waitsForNews = false
 
         public init(from start: Position, in ranges: [KeyRange], limit: Int = 0) {
             (self.start, self.ranges, self.limit) = (start, ranges, limit)
@@ -78,6 +81,7 @@ extension Tree {
             start.encode(into: &buffer)
             buffer.write(all: ranges)
             buffer.write(number: limit)
+            if waitsForNews { buffer.writeBool(true) }
         }
 
         public init(from reader: inout WireReader) throws(WireError) {

@@ -34,10 +34,15 @@ package struct WatchHub: Sendable {
     private var behind: Set<Int> = []
     /// The watches that also want pages without changes.
     private var wantingProgress: Set<Int> = []
+    /// The watches that want such a page as soon as there is a new revision. The others get it within a second.
+    private var hurrying: Set<Int> = []
     /// The watches that no request has covered yet.
     private var uncovered: Set<Int> = []
     private var ranges = WatchedRanges()
-    private var hasEndedWatches = false
+    /// Whether the last answer had nothing for any watch.
+    private var isQuiet = false
+    /// Whether the open request may wait in the node until its ranges have changes.
+    private var isWaitingForNews = false
     private var hasDroppedAnswer = false
     /// Where the next request begins.
     private var position: Tree.Position
@@ -58,7 +63,7 @@ package struct WatchHub: Sendable {
 
     // MARK: Watches
 
-    /// The open request needs no change: any new entry ends it, and the watch fetches what that answer has left out.
+    /// The watch fetches what the answer to the open request leaves out. See also `needsNewRequest`.
     ///
     /// - Returns: the number of the watch.
     package mutating func add(_ ranges: [Tree.KeyRange], from start: Tree.Position, wantsProgress: Bool) -> Int {
@@ -66,12 +71,13 @@ package struct WatchHub: Sendable {
         watches[lastNumber] = Watch(ranges: ranges, given: start, cursor: start)
         behind.insert(lastNumber)
         uncovered.insert(lastNumber)
-        setWantsProgress(wantsProgress, for: lastNumber)
+        if wantsProgress { wantingProgress.insert(lastNumber) }
         return lastNumber
     }
 
-    package mutating func setWantsProgress(_ isWanted: Bool, for number: Int) {
-        if isWanted { wantingProgress.insert(number) } else { wantingProgress.remove(number) }
+    /// Has a watch get a page for each new revision at once, even if only other keys have changed.
+    package mutating func setHurries(_ hurries: Bool, for number: Int) {
+        if hurries, watches[number] != nil { hurrying.insert(number) } else { hurrying.remove(number) }
     }
 
     /// The hub's newest whole revision, if a watch has all its changes up to there; `nil` if it is behind or ahead.
@@ -81,11 +87,12 @@ package struct WatchHub: Sendable {
     }
 
     package mutating func remove(_ number: Int) {
-        watches[number] = nil
+        guard watches.removeValue(forKey: number) != nil else { return }
         behind.remove(number)
         uncovered.remove(number)
         wantingProgress.remove(number)
-        hasEndedWatches = true
+        hurrying.remove(number)
+        ranges.noteEndedWatch()
     }
 
     package mutating func next(for number: Int) -> Next {
@@ -99,7 +106,8 @@ package struct WatchHub: Sendable {
         }
         move(number, to: page.next)
         let hasNews = !page.changes.isEmpty || page.next < position
-        return hasNews || page.next > watch.given && wantingProgress.contains(number) ? .page(page) : .wait
+        let wantsProgress = wantingProgress.contains(number) || hurrying.contains(number)
+        return hasNews || page.next > watch.given && wantsProgress ? .page(page) : .wait
     }
 
     /// A short page, since a reader that stops keeps it.
@@ -124,16 +132,21 @@ package struct WatchHub: Sendable {
     // MARK: The shared query
 
     /// The next query; `nil` without watches.
-    package mutating func request() -> Tree.ChangeRequest? {
+    ///
+    /// - Parameter mayWait: whether the node may hold it back until it has news.
+    package mutating func request(mayWait: Bool = false) -> Tree.ChangeRequest? {
         guard !watches.isEmpty else { return nil }
-        if hasEndedWatches || !uncovered.isEmpty {
-            let new = uncovered.sorted().flatMap { number in (watches[number]?.ranges ?? []).map { ($0, number) } }
-            ranges.update(adding: new) { [watches] in watches[$0] != nil }
-            for number in uncovered { watches[number]?.coveredFrom = position }
-            (uncovered, hasEndedWatches) = ([], false)
-        }
-        return Tree.ChangeRequest(from: position, in: ranges.cover, limit: pageLimit)
+        isWaitingForNews = mayWait && isQuiet && uncovered.isEmpty && hurrying.isEmpty
+        ranges.tidy { [watches] in watches[$0] != nil }
+        ranges.add(uncovered.sorted().flatMap { number in (watches[number]?.ranges ?? []).map { ($0, number) } })
+        for number in exchange(&uncovered, with: []) { watches[number]?.coveredFrom = position }
+        var request = Tree.ChangeRequest(from: position, in: ranges.cover, limit: pageLimit)
+        request.waitsForNews = isWaitingForNews
+        return request
     }
+
+    /// Whether the owner should give up the open request. A watch would otherwise wait for up to a second.
+    package var needsNewRequest: Bool { isWaitingForNews && !(uncovered.isEmpty && hurrying.isEmpty) }
 
     /// Takes the answer to the last request.
     ///
@@ -143,6 +156,8 @@ package struct WatchHub: Sendable {
         hasDroppedAnswer = uncovered.count > 8 && !hasDroppedAnswer
         if hasDroppedAnswer { return ([], true, true) }
         if behind.isEmpty { dropBuffer() }
+        // Reading a set takes as long as its capacity, which stays after many watches have left it.
+        if behind.capacity > 8 * behind.count + 64 { behind = Set(Array(behind)) }
         var hasNews = false
         if case .changes(let page) = reply.outcome {
             for change in page.changes where keep(change) { hasNews = true }
@@ -154,17 +169,22 @@ package struct WatchHub: Sendable {
             position = max(position, Tree.Position(revision: reply.revision + 1))
             dropBuffer()
         }
-        return (behind.union(wantingProgress).sorted(), hasNews, position.revision <= reply.revision)
+        isQuiet = !hasNews && position.revision > reply.revision
+        return (behind.union(wantingProgress).union(hurrying).sorted(), hasNews, position.revision <= reply.revision)
     }
 
     /// - Returns: whether anybody watches the change.
     private mutating func keep(_ change: Tree.Change) -> Bool {
         var isWatched = false
         ranges.forEachWatch(of: change.key) { number in
+            guard watches[number] != nil else { return }
             isWatched = true
             fallBehind(number, at: change.position)
         }
-        guard isWatched else { return false }
+        guard isWatched else {
+            ranges.noteUnwatchedChange()
+            return false
+        }
         buffer.append(change)
         bufferBytes += change.byteCount
         return true

@@ -3,7 +3,7 @@ import FlotillaWire
 /// Decides when and whom a client asks in order to follow a cluster. It reads no clock and sends nothing.
 ///
 /// The usual query waits at any member until that has applied one more entry. A member may be cut off without knowing
-/// it, so a consistent query checks it every few seconds. If the member was behind, the leader is asked for a while.
+/// it, so a consistent query checks it every few seconds.
 package struct WatchPace: Sendable {
     /// How to send the next query.
     package struct Step: Equatable, Sendable {
@@ -19,7 +19,8 @@ package struct WatchPace: Sendable {
     /// The highest index that an answer has come from. No later answer comes from a lower one.
     private var index = LogIndex.zero
     private var nextCheck = Duration.zero
-    private var prefersLeaderUntil = Duration.zero
+    /// Whether the last answer had entries that a member has failed to show.
+    package private(set) var hasFoundLag = false
     private var lastAnswer = Duration.zero
     private var hasFailed = false
     package private(set) var step = Step(pause: .zero, consistency: .consistent)
@@ -32,13 +33,13 @@ package struct WatchPace: Sendable {
     ///   - now: the time since any fixed moment.
     package mutating func answered(at answered: LogIndex, hasNews: Bool, hasMore: Bool, now: Duration) {
         if step.consistency == .consistent { nextCheck = now + Self.patience }
-        if hasFailed, answered > index { prefersLeaderUntil = now + .seconds(30) }
+        hasFoundLag = hasFailed && answered > index
         let isBusy = !hasNews && !hasMore && !hasFailed && now - lastAnswer < step.pause + Self.longestPause * 2
         let pause = isBusy ? min(Self.longestPause, max(.milliseconds(1), step.pause * 2)) : .zero
         (index, lastAnswer, hasFailed) = (max(index, answered), now, false)
         guard now < nextCheck else { return step = Step(pause: pause, consistency: .consistent) }
         let entry = AppliedEntry(index: hasMore ? index : index.next)
-        step = Step(pause: pause, consistency: now < prefersLeaderUntil ? .leader : .local, after: entry)
+        step = Step(pause: pause, consistency: .local, after: entry)
     }
 
     /// The query was refused or has timed out. The pauses grow to a second.

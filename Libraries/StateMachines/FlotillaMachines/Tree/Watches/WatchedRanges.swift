@@ -1,17 +1,49 @@
-/// Finds the watches of a key: an interval tree in a sorted array, where the middle of each span is its root.
+/// The ranges of a hub's watches. Adding or ending a watch costs O(log n) on average.
+///
+/// They are kept in a few sorted indexes whose sizes at least double (Bentley and Saxe 1980). Ended watches stay there until
+/// they have caused as much work as it takes to build everything anew.
 struct WatchedRanges: Sendable {
-    private var entries: [(range: Tree.KeyRange, watch: Int)] = []
-    /// For each root, the range from its own start to the highest end in its span.
-    private var hulls: [Tree.KeyRange] = []
+    /// The largest comes first.
+    private var indexes: [RangeIndex] = []
+    private var count = 0
     /// A few short ranges that have all watched keys.
     private(set) var cover: [Tree.KeyRange] = []
+    /// Whether `cover` may be wider than it has to be.
+    private var isLoose = false
+    /// How many watches have ended, and how many changes came in vain, since then.
+    private var waste = 0
 
-    /// Adds entries, and drops those of watches that have ended.
-    mutating func update(adding new: [(range: Tree.KeyRange, watch: Int)], keeping isKept: (Int) -> Bool) {
-        entries = (entries.filter { isKept($0.watch) } + new).sorted { $0.range.start < $1.range.start }
-        hulls = entries.map(\.range)
-        _ = makeHull(of: entries.indices)
-        let union = Tree.KeyRange.union(of: entries.map(\.range))
+    mutating func add(_ new: [RangeIndex.Entry]) {
+        guard !new.isEmpty else { return }
+        count += new.count
+        var entries = new
+        while let last = indexes.last, last.entries.count < 2 * entries.count {
+            entries = indexes.removeLast().entries + entries
+        }
+        indexes.append(RangeIndex(entries))
+        setCover(of: indexes.count == 1 ? entries.map(\.range) : cover + new.map(\.range))
+        if indexes.count > 1 { isLoose = true }
+    }
+
+    mutating func noteEndedWatch() { (isLoose, waste) = (true, waste + 1) }
+
+    mutating func noteUnwatchedChange() { if isLoose { waste += 1 } }
+
+    /// Drops the ranges of ended watches, if that pays.
+    mutating func tidy(keeping isKept: (Int) -> Bool) {
+        guard waste > count / 8 else { return }
+        let kept = indexes.flatMap(\.entries).filter { isKept($0.watch) }
+        self = WatchedRanges()
+        add(kept)
+    }
+
+    /// It may also name watches that have ended.
+    func forEachWatch(of key: Tree.Key, _ body: (Int) -> Void) {
+        for index in indexes { index.forEachWatch(of: key, body) }
+    }
+
+    private mutating func setCover(of ranges: [Tree.KeyRange]) {
+        let union = Tree.KeyRange.union(of: ranges)
         let size = union.count / Tree.Limits.watchedRanges + 1
         cover = stride(from: 0, to: union.count, by: size).map { first in
             Self.shortRange(from: union[first].start, to: union[min(first + size, union.count) - 1].end)
@@ -23,23 +55,5 @@ struct WatchedRanges: Sendable {
         let limit = 256
         let end = end.flatMap { $0.bytes.count > limit ? Tree.KeyRange(prefix: Array($0.bytes[..<limit])).end : $0 }
         return Tree.KeyRange(from: Tree.Key(Array(start.bytes.prefix(limit))), to: end)
-    }
-
-    private mutating func makeHull(of span: Range<Int>) -> Tree.KeyRange? {
-        guard !span.isEmpty else { return nil }
-        let root = span.lowerBound + span.count / 2
-        if let left = makeHull(of: span.lowerBound..<root) { hulls[root].extend(over: left) }
-        if let right = makeHull(of: root + 1..<span.upperBound) { hulls[root].extend(over: right) }
-        return hulls[root]
-    }
-
-    func forEachWatch(of key: Tree.Key, in span: Range<Int>? = nil, _ body: (Int) -> Void) {
-        let span = span ?? entries.indices
-        let root = span.lowerBound + span.count / 2
-        guard !span.isEmpty, hulls[root].reaches(key) else { return }
-        forEachWatch(of: key, in: span.lowerBound..<root, body)
-        guard entries[root].range.start <= key else { return }
-        if entries[root].range.reaches(key) { body(entries[root].watch) }
-        forEachWatch(of: key, in: root + 1..<span.upperBound, body)
     }
 }

@@ -2,8 +2,8 @@ import DequeModule
 import FlotillaWire
 import NIOCore
 
-/// Commands of low priority that are not appended yet, in the order in which they came.
-struct LowPriorityCommands {
+/// Commands that are not appended yet, in the order in which they came.
+struct WaitingCommands {
     /// The rest of one frame.
     struct Batch {
         var link: Link
@@ -59,7 +59,7 @@ struct LowPriorityCommands {
     }
 
     mutating func takeAll() -> [Batch] {
-        defer { self = LowPriorityCommands() }
+        defer { self = WaitingCommands() }
         return Array(batches)
     }
 }

@@ -1,0 +1,54 @@
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// Commands that were accepted and are not in the log yet. They count as open on their connection, and as memory.
+extension Kernel {
+    func hold(_ items: ByteBuffer, count: Int, from link: Link, in queue: inout WaitingCommands) {
+        guard count > 0 else { return }
+        link.openCommands += count
+        link.openCommandBytes += items.readableBytes
+        memoryBytes += items.readableBytes
+        queue.append(WaitingCommands.Batch(link: link, items: items, count: count, bytes: items.readableBytes))
+    }
+
+    /// Appends at most so many of the commands that wait in one of a leader's queues.
+    func append(
+        _ limit: Int, from queue: ReferenceWritableKeyPath<HostedServer, WaitingCommands>, of server: HostedServer
+    ) {
+        var left = limit
+        while left > 0, let batch = server[keyPath: queue].first {
+            let count = min(left, batch.count)
+            left -= count
+            batch.link.openCommands -= count
+            let before = batch.link.openCommandBytes
+            do {
+                let appended = try appendCommands(batch.items, count: count, for: server, from: batch.link)
+                // Behind the last command a frame may have fields of a later version.
+                let bytes = count == batch.count ? batch.bytes : appended
+                // While they waited, each was counted together with the header of its item.
+                batch.link.openCommandBytes -= bytes
+                memoryBytes -= bytes
+                server[keyPath: queue].removeFromFirst(count, bytes: bytes)
+            } catch {
+                batch.link.openCommandBytes = before - batch.bytes
+                batch.link.openCommands -= batch.count - count
+                memoryBytes -= batch.bytes
+                server[keyPath: queue].removeFromFirst(batch.count, bytes: batch.items.readableBytes)
+                refuseConnection(batch.link, FlotillaError(.refused, error.description), sendsError: true)
+            }
+        }
+    }
+
+    /// Rejects commands that were taken out of a queue.
+    func reject(_ batches: [WaitingCommands.Batch], by server: HostedServer, _ error: FlotillaError) {
+        for batch in batches {
+            batch.link.openCommands -= batch.count
+            batch.link.openCommandBytes -= batch.bytes
+            memoryBytes -= batch.bytes
+            server.counters.rejectedCommands += UInt64(batch.count)
+            // An item that can't be read has no correlation to reject.
+            try? refuse(batch.items, count: batch.count, server: server.uid, error, on: batch.link)
+        }
+    }
+}

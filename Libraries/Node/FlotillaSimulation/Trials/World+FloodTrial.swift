@@ -1,0 +1,41 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaWire
+
+/// Clients that ask more than a node can answer.
+extension World {
+    /// Some clients send queries that take the leader's node seconds, and one of them stops reading its long answers.
+    /// Turns must stay short, another cluster must stay quick, and all memory must come back.
+    func tryQueryFlood(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
+        let home = nodes[0]
+        guard let leaders = startStores(2, on: nodes, trialClient, &random) else { return false }
+        let (busy, terms) = (leaders[1], leaders.map(\.core.term))
+        let puts = (0..<TrialClient.keys).map { _ in trialClient.write(to: busy, on: home, bytes: 20_000) }
+        guard reached("take values", advance(for: Self.healLimit) { puts.allSatisfy(trialClient.isOver) }) else {
+            return false
+        }
+        ledger.queryNanoseconds = random.pick([500_000, 3_000_000])
+        defer { ledger.queryNanoseconds = 0 }
+        let greedy = TrialClient(world: self)
+        let stalled = TrialClient(world: self, host: TrialClient.otherHost)
+        let first = stalled.value(ofKey: 0, in: busy.uid, on: home)
+        guard reached("answer", advance(for: Self.healLimit) { stalled.isOver(first) }) else { return false }
+        network.block(from: home, to: TrialClient.otherHost)
+        for _ in 0..<400 { _ = stalled.value(ofKey: 0, in: busy.uid, on: home) }
+        let asked = (0..<600).map { _ in
+            greedy.value(ofKey: 0, in: busy.uid, on: home, random.pick([.local, .consistent]))
+        }
+        var quiet = QuietWriter(leaders[0], on: home, trialClient, limit: 50_000_000, rule: .sharedLoop)
+        var held: Int { computers[home].serving?.kernel?.bytesForAnswers ?? 0 }
+        let isAnswered = advance(for: Self.healLimit, every: 1_000_000) { [self] in
+            quiet.check(in: self)
+            if held > 3 << 20 { fail(.bound, "n\(home + 1) holds \(held) bytes for two clients") }
+            return asked.allSatisfy { greedy.answer($0) != nil }
+        }
+        network.unblock(from: home, to: TrialClient.otherHost)
+        for client in [greedy, stalled] { client.close() }
+        checkNoElection(of: leaders, since: terms)
+        return reached("answer a flood", isAnswered)
+            && reached("release the memory for answers", advance(for: Self.healLimit) { held == 0 })
+    }
+}

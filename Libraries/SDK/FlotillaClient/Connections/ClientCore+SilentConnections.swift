@@ -1,0 +1,74 @@
+import FlotillaWire
+import NIOCore
+
+/// Does what the `ConnectionWatch` of each connection says.
+extension ClientCore {
+    /// With a longer lease, a keep-alive finds a silent leader in time.
+    private static let longestWatchedLease = TimeAmount.seconds(30)
+    /// Every client may list nodes, and hardly any has a name after this one. If it were invalid, all would be listed.
+    private static let ping = ClientRequest.listNodes(after: try? NodeName("zzzz"))
+
+    /// Ticks for as long as something is open, or a session depends on its connection.
+    func ensureWatching() {
+        guard !isWatching, !isShutDown else { return }
+        isWatching = true
+        let interval = max(.milliseconds(5), configuration.suspicionTimeout / ConnectionWatch.ticksPerTimeout)
+        eventLoop.assumeIsolated().scheduleTask(in: interval.timeAmount) { [self] in
+            for link in links { if let connection = link.connection { tick(connection) } }
+            isWatching = false
+            if sweepScheduled || clusters.contains(where: hasWatchedSession) { ensureWatching() }
+        }
+    }
+
+    private func hasWatchedSession(_ cluster: ClusterRoute) -> Bool {
+        cluster.session.current != nil
+            && (!cluster.listeners.isEmpty || cluster.session.lease <= Self.longestWatchedLease)
+    }
+
+    private func tick(_ connection: NodeConnection) {
+        connection.noteUploadProgress()
+        switch connection.watch.tick(isInUse: { isInUse(connection) }) {
+        case .ping?: ping(connection)
+        case .suspect?: leave(connection)
+        case .dial?:
+            dialSpare(at: connection.address) { spare in
+                spare?.close(Self.closed)
+                connection.watch.dialEnded(isWelcomed: spare != nil)
+            }
+        case .close?:
+            connection.close(FlotillaError(.unreachable, "the connection has fallen silent, and a new one works"))
+        case nil: break
+        }
+    }
+
+    private func ping(_ connection: NodeConnection) {
+        var written = 0
+        connection.send(
+            PendingRequest(request: Self.ping, deadline: .distantFuture) { [weak connection] _ in
+                guard let connection else { return }
+                connection.watch.pingWasAnswered(hasWrittenSince: connection.writtenBytes > written)
+            })
+        written = connection.writtenBytes
+    }
+
+    private func isInUse(_ connection: NodeConnection) -> Bool {
+        !connection.requests.isEmpty || table.openCount > 0 && !sent(over: connection).isEmpty
+            || clusters.contains { hasWatchedSession($0) && leads(connection, to: $0.leader) }
+    }
+
+    private func leads(_ connection: NodeConnection, to target: Target?) -> Bool {
+        target.map { link($0.address, lane: 0).node?.id == connection.node?.id } ?? false
+    }
+
+    /// Looks for other servers in place of those behind a silent connection.
+    private func leave(_ connection: NodeConnection) {
+        for cluster in clusters where cluster.node == nil {
+            if leads(connection, to: cluster.local) { cluster.local = nil }
+            guard leads(connection, to: cluster.leader) else { continue }
+            cluster.laggingMember = nil
+            suspectLeader(of: cluster)
+        }
+        resend(sent(over: connection).filter { table[$0].kind == .localQuery && route(table[$0].route).0.node == nil })
+        drain()
+    }
+}
