@@ -65,6 +65,7 @@ struct Archiver: Service {
             logger.warning("the clusters in the archive can't be listed: \(error)")
         }
         let client = try await connect()
+        client.waitBehindLongAnswers()
         do {
             // Requests that wait for a node's answer ignore cancellation, so shut the client down.
             try await withTaskCancellationHandler {

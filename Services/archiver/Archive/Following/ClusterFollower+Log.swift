@@ -38,7 +38,7 @@ extension ClusterFollower {
             await withDiscardingTaskGroup { group in
                 for server in view.sources {
                     // Only the request matters, not its answer. `keepLog` reports what is wrong with a member.
-                    group.addTask { _ = try? await client.readLog(from: last.next, of: server, patience: .zero) }
+                    group.addTask { try? await client.holdLog(from: last.next, of: server) }
                 }
             }
             try await Task.sleep(for: pause)

@@ -36,8 +36,10 @@ struct LogArchiver {
         from server: ServerPlace, after start: LogIndex, read noteRead: (LogIndex) -> Void, archived: (Int) -> Void
     ) async throws -> End {
         var gathered = Gathered(last: try await end(after: start))
+        var readAlready: LogRead?
         do throws(any Error) {
-            gathered.isChecked = try await checkHistory(at: server)
+            let last = gathered.last
+            gathered.isChecked = try await checkHistory(at: server) { if $0 == last { readAlready = $1 } }
         } catch let error as FlotillaError {
             return .lost(error)
         }
@@ -46,7 +48,10 @@ struct LogArchiver {
             noteRead(gathered.last)
             let read: LogRead
             do throws(any Error) {
-                read = try await client.readLog(from: gathered.last.next, of: server, patience: gathered.patience)
+                read =
+                    if let rest = readAlready.take() { rest } else {
+                        try await client.readLog(from: gathered.last.next, of: server, patience: gathered.patience)
+                    }
             } catch let error as FlotillaError {
                 try await flush(&gathered, after: start, archived)
                 return .lost(error)
@@ -83,8 +88,11 @@ struct LogArchiver {
     /// Checks that the last archived entry has the same term on the server. It differs only if someone has forced one
     /// member to go on alone. The server's later entries then belong to a different history.
     ///
+    /// - Parameter more: gets that entry's index, and the later entries if any came with it.
     /// - Returns: whether nothing is left to compare; `false` if the server does not have the entry.
-    private func checkHistory(at server: ServerPlace) async throws -> Bool {
+    private func checkHistory(
+        at server: ServerPlace, more: (LogIndex, LogRead) -> Void = { _, _ in }
+    ) async throws -> Bool {
         guard let archived = try await database.reading({ [id] in try $0.lastLog(of: id) }) else { return true }
         let last = LogIndex(UInt64(clamping: archived.lastIndex))
         let read = try await client.readLog(from: last, of: server, patience: .zero)
@@ -92,7 +100,12 @@ struct LogArchiver {
         guard let (header, _) = try EntryReading.next(&rest, "the log of \(server.id)"), header.index == last else {
             return false
         }
-        guard header.term.rawValue != UInt64(clamping: archived.lastTerm) else { return true }
+        guard header.term.rawValue != UInt64(clamping: archived.lastTerm) else {
+            if rest.readableBytes > 0 {
+                more(last, LogRead(first: read.first, committed: read.committed, entries: rest))
+            }
+            return true
+        }
         throw ArchiveError(
             .different,
             "entry \(last) of \(cluster) is of term \(header.term), and was archived with term \(archived.lastTerm): the "
