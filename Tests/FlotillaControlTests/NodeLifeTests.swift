@@ -254,4 +254,13 @@ import Testing
             #expect(await fleet.run("node", "status", "n9").exitCode == 4)
         }
     }
+
+    @Test func `a member that lacks few entries, and does not get them, is behind`() async throws {
+        try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
+            fleet.change("kv") { $0.behind[$0.members[1]] = 40 }
+            let status = await fleet.run("node", "status", "n2")
+            #expect(
+                status.output.contains("1 behind") && status.output.contains("has 9960 of 10000 entries"), "\(status)")
+        }
+    }
 }

@@ -99,6 +99,13 @@ private enum Sample {
             ])
     }
 
+    @Test func `a cluster that takes the event loop is named`() throws {
+        var busy = try Sample.server("a", on: "n1", state: "leader")
+        busy.values.append(NamedValue("event_loop_permille", 750))
+        let shown = lines(Fleet(nodes: [try Sample.node("n1", [busy])]))
+        #expect(shown.contains("flotilla_event_loop_ratio{node=\"n1\",cluster=\"a\"} 0.75"))
+    }
+
     @Test func `a slow machine is named, and a node without one shows 0`() throws {
         var slow = try Sample.server("a", on: "n1", state: "leader")
         slow.values.append(NamedValue("slow_machine_nanoseconds", 1_500_000))

@@ -201,6 +201,24 @@ tests:
           - {labels: '{alertname="FlotillaSlowMachine", cluster="hall", node="n1"}', value: 1}
       - {expr: 'ALERTS', eval_time: 12m, exp_samples: []}
 
+  - name: a full link and a slow event loop
+    interval: 10s
+    input_series:
+      - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
+      - {series: 'flotilla_peer_queued_bytes{node="n1", peer="n2"}', values: '200000x200'}
+      - {series: 'flotilla_peer_queued_bytes{node="n1", peer="n3"}', values: '30000000x60 0x140'}
+      - {series: 'flotilla_event_loop_delay_seconds{node="n1"}', values: '0.004x200'}
+      - {series: 'flotilla_event_loop_delay_seconds{node="n2"}', values: '0.3x60 0.004x140'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m, exp_samples: []}
+      - expr: 'count by (alertname, node, peer) (ALERTS{alertstate="firing"})'
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="FlotillaLinkFull", node="n1", peer="n3"}', value: 1}
+          - {labels: '{alertname="FlotillaEventLoopSlow", node="n2"}', value: 1}
+      - {expr: 'ALERTS', eval_time: 12m, exp_samples: []}
+
   - name: trees
     interval: 10s
     input_series:

@@ -130,6 +130,26 @@ groups:
             Its machine is slower than its log, or waits for a version that not all members have (machine-upgrade). What
             it answers locally is old, and it needs memory for the entries. Look at the processor of the node, and with
             `flotilla overview --node {{ $labels.node }}` at the version of the machine.
+      - alert: FlotillaLinkFull
+        expr: flotilla_peer_queued_bytes > 4194304
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillalinkfull
+          summary: "{{ $value | humanize1024 }}B wait to be sent from {{ $labels.node }} to {{ $labels.peer }}"
+          description: >-
+            The clusters write more than the link carries, or the peer is catching up. Busy clusters are slow, and the
+            peer's members are behind. Write less, spread the leaders, or get a faster link.
+      - alert: FlotillaEventLoopSlow
+        expr: flotilla_event_loop_delay_seconds > 0.1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillaeventloopslow
+          summary: "Work on {{ $labels.node }} waits up to {{ $value | humanizeDuration }} for the event loop"
+          description: >-
+            All clusters of the node wait that long. flotilla_event_loop_ratio names those that take the time. If none
+            does, the host lacks processor time.
       - alert: FlotillaSlowMachine
         expr: flotilla_slow_machine_seconds > 0
         for: 5m

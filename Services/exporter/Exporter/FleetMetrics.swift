@@ -74,8 +74,8 @@ struct FleetMetrics {
         }
     }
 
-    /// The ten trees of a node that are worst off. A healthy node has one series of each kind, with 0.
-    private func addTrees(of overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText) {
+    /// The ten clusters of a node that are worst off. A healthy node has one series of each kind, with 0.
+    private func addWorstClusters(of overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText) {
         func addWorst(_ name: String, _ help: String, above floor: Double, _ value: (NodeOverview.Server) -> Double) {
             let worst = overview.servers.map { ("\($0.cluster)", value($0)) }.filter { $0.1 > floor }.sorted {
                 $0.1 > $1.1
@@ -84,6 +84,12 @@ struct FleetMetrics {
             for (cluster, value) in worst.prefix(10) {
                 text.add(name, .gauge, help, [label, ("cluster", cluster)], value)
             }
+        }
+        addWorst(
+            "flotilla_event_loop_ratio", "The share of the event loop's time that a cluster takes, if above 1 %.",
+            above: 0.01
+        ) {
+            Double($0["event_loop_permille"] ?? 0) / 1_000
         }
         addWorst("flotilla_tree_used_ratio", "The share of max-bytes that a tree uses, if above half.", above: 0.5) {
             server in
@@ -105,7 +111,7 @@ struct FleetMetrics {
                 Double(overview.servers.count { $0.state == state }))
         }
         addSlowMachines(of: overview, label, to: &text)
-        addTrees(of: overview, label, to: &text)
+        addWorstClusters(of: overview, label, to: &text)
         var sums = node.retired
         var behind: UInt64 = 0
         for server in overview.servers {
@@ -173,7 +179,10 @@ struct FleetMetrics {
                 "flotilla_server_replication_lag_entries", .gauge,
                 "Entries of the leader that are not durable at the server.", labels, Double(lag))
         }
-        for value in member.server.values { text.add(value, prefix: "flotilla_server_", labels) }
+        // `flotilla_event_loop_ratio` has that one.
+        for value in member.server.values where value.name != "event_loop_permille" {
+            text.add(value, prefix: "flotilla_server_", labels)
+        }
     }
 }
 

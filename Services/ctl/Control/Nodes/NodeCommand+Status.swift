@@ -23,10 +23,19 @@ extension NodeCommand {
 
         func execute(_ context: ControlContext) async throws {
             let name = try await global.node(ifGiven: node, context)
-            let state = try await global.withClient(context) { try await $0.fleetState() }
+            let (state, ends) = try await global.withClient(context) { client in
+                let first = try await client.fleetState()
+                let ends = NodeStatus.lackedEnds(in: first)
+                guard !ends.isEmpty else { return (first, ends) }
+                // A second look tells entries in flight from a member that is behind.
+                try await Task.sleep(for: .seconds(1))
+                return (try await client.fleetState(), ends)
+            }
             if let name, !state.knows(name) { _ = try state.answer(of: name) }
             for node in state.silent where node.name == nil { context.errors.line("flotilla: \(node)") }
-            let all = NodeStatus.all(in: state).filter { name == nil || $0.name == name?.description }
+            let all = NodeStatus.all(in: state, lackedBefore: ends).filter {
+                name == nil || $0.name == name?.description
+            }
             if global.output == .json { return try context.json(all) }
             for node in all {
                 context.output.line(node.line)
@@ -64,7 +73,7 @@ struct NodeStatus: Encodable {
     var missing: Int
     var troubled: [Member]
 
-    /// A member that lags by at most this many entries is not reported. They may simply be in flight.
+    /// A member that lags by at most this many entries is reported only if it does not get them within a second.
     private static let toleratedLag: UInt64 = 1_000
 
     var line: String {
@@ -76,8 +85,29 @@ struct NodeStatus: Encodable {
             ] + notes).joined(separator: "\t")
     }
 
+    /// The end of the log for each running member that has not reached it.
+    static func lackedEnds(in state: FleetState) -> [ServerUID: UInt64] {
+        var ends: [ServerUID: UInt64] = [:]
+        for cluster in state.clusters {
+            guard let end = end(of: cluster) else { continue }
+            for server in cluster.servers.values where follows(server) && server["durable_index"] ?? 0 < end {
+                ends[server.uid] = end
+            }
+        }
+        return ends
+    }
+
+    /// The end of the leader's log, or without a leader the last entry that is known to be committed.
+    private static func end(of cluster: FleetState.Cluster) -> UInt64? {
+        cluster.leading?["last_index"] ?? cluster.servers.values.compactMap { $0["commit_index"] }.max()
+    }
+
+    private static func follows(_ server: NodeOverview.Server) -> Bool {
+        server.isServing || server.state == "nonVoter"
+    }
+
     /// Returns the status of all nodes: those that have answered, silent ones, and those known only from member lists.
-    static func all(in state: FleetState) -> [NodeStatus] {
+    static func all(in state: FleetState, lackedBefore ends: [ServerUID: UInt64]) -> [NodeStatus] {
         // A cluster with only lost or removed servers may list members that are long gone.
         let living = state.clusters.filter(\.hasMemberServer)
         let named = living.flatMap { $0.members.map(\.node) }
@@ -89,10 +119,11 @@ struct NodeStatus: Encodable {
                 clusters[member.node, default: []].append(cluster)
             }
         }
-        return names.sorted().map { NodeStatus($0, clusters[$0] ?? [], in: state) }
+        return names.sorted().map { NodeStatus($0, clusters[$0] ?? [], in: state, ends) }
     }
 
-    private init(_ name: NodeName, _ clusters: [FleetState.Cluster], in state: FleetState) {
+    private init(_ name: NodeName, _ clusters: [FleetState.Cluster], in state: FleetState, _ ends: [ServerUID: UInt64])
+    {
         let overview = state.overview(of: name)
         self.name = name.description
         up = overview != nil
@@ -105,18 +136,21 @@ struct NodeStatus: Encodable {
         missing =
             overview == nil
             ? 0 : clusters.count { ["lost", "halted", "stopped"].contains($0.servers[name]?.state ?? "lost") }
-        troubled = overview == nil ? [] : clusters.compactMap { Self.trouble(on: name, of: $0) }
+        troubled = overview == nil ? [] : clusters.compactMap { Self.trouble(on: name, of: $0, ends) }
     }
 
-    private static func trouble(on node: NodeName, of cluster: FleetState.Cluster) -> Member? {
+    private static func trouble(
+        on node: NodeName, of cluster: FleetState.Cluster, _ earlierEnds: [ServerUID: UInt64]
+    ) -> Member? {
         let id = ServerID(cluster: cluster.name, node: node).description
-        let end = cluster.leading?["last_index"]
+        let end = end(of: cluster)
         guard let server = cluster.servers[node] else { return Member(id: id, trouble: "missing") }
         let durable = server["durable_index"] ?? 0
         let behind = end.map { $0 - min($0, durable) }
         let isCatchingUp = server.state == "promotable"
-        if isCatchingUp || server.isServing || server.state == "nonVoter" {
-            guard let end, let behind, isCatchingUp || behind > toleratedLag else { return nil }
+        if isCatchingUp || follows(server) {
+            let isSlow = durable < earlierEnds[server.uid] ?? 0
+            guard let end, let behind, isCatchingUp || isSlow || behind > toleratedLag else { return nil }
             return Member(
                 id: id, trouble: "\(isCatchingUp ? "being repaired: " : "")has \(durable) of \(end) entries",
                 behind: behind)
