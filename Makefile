@@ -103,7 +103,9 @@ test-deployment:
 	Tests/scripts/run-tests --filter DeploymentTests
 
 test-soak:
-	Tests/scripts/run-tests --filter SoakTests
+	Tests/scripts/run-tests --filter SoakTests --skip SlowLinks
+	# One round.
+	FLOTILLA_SOAK_SECONDS=1 Tests/scripts/run-tests --filter SlowLinksSoakTests
 
 test-etcd:
 	FLOTILLA_BIN=.build/tested/release $(ETCD_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults
@@ -181,7 +183,7 @@ bench-create: ## measures `create` on nodes that have 100 and 10,000 clusters (F
 	swift build -c release $(PIECES) --product creation
 	.build/pieces/release/creation $(FLAGS)
 
-bench-neighbours: ## measures a cluster beside a slow machine (FLAGS="1000 10": microseconds a command, seconds)
+bench-neighbours: ## measures a cluster beside a slow machine and floods of requests (FLAGS="1000 10": microseconds a command, seconds)
 	ops/need-packages $(LIBRARIES)
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
 	swift build -c release $(PIECES) --product neighbours
@@ -206,7 +208,7 @@ chaos: ## kills nodes of three under load for ten minutes; nothing acknowledged 
 	Tests/scripts/build-tests
 	FLOTILLA_CHAOS_SECONDS=$${FLOTILLA_CHAOS_SECONDS:-600} Tests/scripts/run-tests --filter ChaosTests
 
-soak: ## operators, lock holders and queue workers under faults for half an hour (FLOTILLA_SOAK_SECONDS=1800)
+soak: ## operators, lock holders, queue workers and slow links under faults for half an hour (FLOTILLA_SOAK_SECONDS=1800)
 	ops/need-packages $(LIBRARIES)
 	Tests/scripts/build-tests
 	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SoakTests

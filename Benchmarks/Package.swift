@@ -44,7 +44,7 @@ let package = Package(
             dependencies: ["Halls", "ThreeNodes", .product(name: "FlotillaClient", package: "flotilla")],
             path: "Codecs", swiftSettings: swift),
         .executableTarget(
-            name: "neighbours", dependencies: ["ThreeNodes", .product(name: "FlotillaClient", package: "flotilla")],
+            name: "neighbours", dependencies: ["ThreeNodes", .product(name: "Flotilla", package: "flotilla")],
             path: "Neighbours", swiftSettings: swift),
         .executableTarget(
             name: "trees", dependencies: ["ThreeNodes", .product(name: "Flotilla", package: "flotilla")],

@@ -1,13 +1,13 @@
-import FlotillaClient
-import FlotillaMachines
+import Flotilla
 import Foundation
 import ThreeNodes
 
 /// neighbours [MICROSECONDS [SECONDS]]: the latency of a counter, alone and beside a machine that takes so long for a
 /// command and has 1,000 in flight. Fifty idle clusters show whether there are elections. Ends with 1 if there is one, or
-/// if the p99 is above 25 ms.
+/// if the p99 is above 25 ms. Then the same beside floods of requests to a tree, where the p99 may be 50 ms.
 @main struct Neighbours {
     static let goal = Duration.milliseconds(25)
+    static let goalBesideFloods = Duration.milliseconds(50)
 
     static func main() async throws {
         let numbers = CommandLine.arguments.dropFirst().map { Int($0) ?? 0 }
@@ -27,14 +27,50 @@ import ThreeNodes
             let before = try await terms(of: all)
             _ = try await p99(of: counter, seconds, named: "alone")
             let end = ContinuousClock.now + .seconds(seconds)
-            async let commands = keepBusy(slow, microseconds: Int64(microseconds), until: end)
+            async let commands = keepBusy(1_000, until: end) {
+                _ = try await slow.process(Int64(microseconds), timeout: .seconds(60))
+            }
             let beside = try await p99(of: counter, seconds, named: "beside the slow machine")
             print("the slow machine has applied \(try await commands) commands")
+            let flooded = try await worstP99BesideFloods(of: counter, seconds, on: nodes)
             let elections = try await terms(of: all) - before
             print("new terms in the other clusters: \(elections)")
-            return elections == 0 && beside <= goal
+            return elections == 0 && beside <= goal && flooded <= goalBesideFloods
         }
         if !isMet { exit(1) }
+    }
+
+    static func worstP99BesideFloods(
+        of counter: ClusterClient<Counter>, _ seconds: Int, on nodes: ThreeNodes
+    ) async throws -> Duration {
+        _ = try await nodes.start("tree", of: Tree.self)
+        // A client of its own, or the counter's replies would wait behind its answers.
+        var configuration = ClientConfiguration()
+        configuration.timeout = .seconds(60)
+        let client = try await FlotillaClient.connect(to: nodes.addresses, configuration: configuration)
+        let (tree, value) = (try client.tree("tree"), String(repeating: "v", count: 1_000))
+        for group in 0..<300 {
+            try await tree.transaction {
+                for user in 0..<100 { try $0.put("/users/\(100 * group + user)/profile", value) }
+            }
+        }
+        try await tree.put("/large", String(repeating: value, count: 1_000))
+        let leader = try await counter.members().leader.node
+        if try await tree.members().leader.node != leader { try await tree.transferLeadership(to: leader) }
+        let floods: [(name: String, tasks: Int, call: @Sendable () async throws -> Void)] = [
+            ("listings", 300, { for try await _ in tree.list("/users/**") { break } }),
+            ("searches", 300, { _ = try await tree.count("/users/*/none") }),
+            ("gets of 1 MB", 300, { _ = try await tree.get("/large") }),
+            ("small puts", 2_000, { _ = try await tree.put("/small", "v") }),
+        ]
+        var worst = Duration.zero
+        for flood in floods {
+            async let calls = keepBusy(flood.tasks, until: .now + .seconds(seconds), flood.call)
+            worst = max(worst, try await p99(of: counter, seconds, named: "beside \(flood.tasks) \(flood.name)"))
+            print("the tree has answered \(try await calls) of them")
+        }
+        await client.shutdown()
+        return worst
     }
 
     static func terms(of clusters: [ClusterClient<Counter>]) async throws -> UInt64 {
@@ -58,16 +94,16 @@ import ThreeNodes
         return times[times.count * 99 / 100]
     }
 
-    /// - Returns: how many commands were answered.
+    /// - Returns: how many calls were answered.
     static func keepBusy(
-        _ slow: ClusterClient<SlowMachine>, microseconds: Int64, until end: ContinuousClock.Instant
+        _ tasks: Int, until end: ContinuousClock.Instant, _ call: @escaping @Sendable () async throws -> Void
     ) async throws -> Int {
         try await withThrowingTaskGroup(of: Int.self) { group in
-            for _ in 0..<1_000 {
+            for _ in 0..<tasks {
                 group.addTask {
                     var done = 0
                     while ContinuousClock.now < end {
-                        _ = try await slow.process(microseconds, timeout: .seconds(60))
+                        try await call()
                         done += 1
                     }
                     return done

@@ -10,6 +10,7 @@ import Logging
 /// Three nodes in this process, each with its own log on the disk, and a client of them.
 package struct ThreeNodes: Sendable {
     package let client: FlotillaClient
+    package let addresses: [NodeAddress]
     private let directory: String
     private let running: [Task<Void, any Error>]
 
@@ -48,6 +49,7 @@ package struct ThreeNodes: Sendable {
         }
         self.directory = directory
         self.running = running
+        self.addresses = addresses
         client = try await FlotillaClient.connect(to: addresses)
         // Any of them may be asked to start a cluster, and must know the others.
         for (place, name) in try Self.names().enumerated() {

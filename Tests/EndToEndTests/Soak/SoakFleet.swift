@@ -9,7 +9,7 @@ import Foundation
 
     /// Small files, so that snapshots are taken and sent. Only `node rebuild` replaces members. The disk of a busy
     /// machine must not end a node.
-    private static let flags = [
+    nonisolated static let flags = [
         "--command-max-bytes", "65536", "--wal-max-size-bytes", "1048576", "--snapshot-interval-bytes", "65536",
         "--log-tail-entries", "32", "--rebuild-after-seconds", "0", "--disk-hang-limit-seconds", "300",
     ]
@@ -76,11 +76,11 @@ import Foundation
     }
 
     static func makeNode(
-        _ name: String, at ports: SoakNode.Ports, flags: [String], on stage: SoakStage
+        _ name: String, at ports: SoakNode.Ports, flags: [String], settings: [String] = flags, on stage: SoakStage
     ) throws -> SoakNode {
         try SoakNode(name, ports: ports, program: "flotilla-node", in: stage.directory, journal: stage.journal) {
             ["--name", name, "--listen", "\(ports.listen)", "--advertise", "\(ports.address)", "--data-dir", $0]
-                + Self.flags + flags
+                + settings + flags
         }
     }
 

@@ -43,6 +43,8 @@ final class SoakNetwork: Sendable {
         var clients: Set<UInt64> = []
         /// The only relays that some clients reach.
         var confinements: [UInt64: Set<UInt16>] = [:]
+        var shape: SoakLine.Shape?
+        var bytesBetweenNodes = 0
 
         func isCut(_ connection: Connection, _ direction: Direction) -> Bool {
             let relay = connection.relay
@@ -71,6 +73,12 @@ final class SoakNetwork: Sendable {
         guard let port = listener.localAddress?.port else { throw EndToEndError("a relay has no port") }
         return UInt16(port)
     }
+
+    /// Makes the later connections between nodes slow.
+    func shapeLinks(_ shape: SoakLine.Shape) { state.withLock { $0.shape = shape } }
+
+    /// How many bytes the nodes have received from each other.
+    var bytesBetweenNodes: Int { state.withLock { $0.bytesBetweenNodes } }
 
     /// Drops the bytes of a node, as a broken cable does. Nobody sees a connection close.
     func cut(_ relay: UInt16, _ cut: Cut) { state.withLock { $0.cuts[relay] = cut } }
@@ -136,12 +144,20 @@ final class SoakNetwork: Sendable {
         }
     }
 
+    /// One direction of a registered connection.
+    func makeLine(for dialler: any Channel) -> SoakLine {
+        SoakLine(state.withLock { $0.connections[ObjectIdentifier(dialler)]?.origin == nil ? nil : $0.shape })
+    }
+
     /// Whether the next bytes of a connection arrive.
-    func carries(_ dialler: any Channel, _ direction: Direction) -> Bool {
+    func carries(_ dialler: any Channel, _ direction: Direction, bytes: Int = 0) -> Bool {
         state.withLock { state in
             let key = ObjectIdentifier(dialler)
             guard let connection = state.connections[key], !connection.broken.contains(direction) else { return false }
-            guard state.isCut(connection, direction) else { return true }
+            guard state.isCut(connection, direction) else {
+                if connection.origin != nil { state.bytesBetweenNodes += bytes }
+                return true
+            }
             state.connections[key]?.broken.insert(direction)
             return false
         }

@@ -11,6 +11,7 @@ final class SoakRelay: ChannelInboundHandler {
     private var waiting = ByteBuffer()
     private var hasDialled = false
     private var node: (any Channel)?
+    private var line = SoakLine(nil)
 
     init(to target: UInt16, in network: SoakNetwork) {
         self.target = target
@@ -26,6 +27,7 @@ final class SoakRelay: ChannelInboundHandler {
             guard let port = network.admit(context.channel, with: hello, to: target) else {
                 return context.close(promise: nil)
             }
+            line = network.makeLine(for: context.channel)
             dial(port, for: context.channel)
         } catch { context.close(promise: nil) }
     }
@@ -67,7 +69,9 @@ final class SoakRelay: ChannelInboundHandler {
 
     private func passOn(from dialler: any Channel) {
         guard let node else { return }
-        if network.carries(dialler, .fromDialler) { node.writeAndFlush(waiting, promise: nil) }
+        if network.carries(dialler, .fromDialler, bytes: waiting.readableBytes) {
+            line.send(waiting, from: dialler, to: node)
+        }
         waiting = ByteBuffer()
     }
 
@@ -75,16 +79,20 @@ final class SoakRelay: ChannelInboundHandler {
     private final class WayBack: ChannelInboundHandler {
         typealias InboundIn = ByteBuffer
 
+        private let line: SoakLine
         private let dialler: any Channel
         private let network: SoakNetwork
 
         init(to dialler: any Channel, in network: SoakNetwork) {
+            line = network.makeLine(for: dialler)
             self.dialler = dialler
             self.network = network
         }
 
         func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-            if network.carries(dialler, .toDialler) { dialler.writeAndFlush(Self.unwrapInboundIn(data), promise: nil) }
+            let bytes = Self.unwrapInboundIn(data)
+            guard network.carries(dialler, .toDialler, bytes: bytes.readableBytes) else { return }
+            line.send(bytes, from: context.channel, to: dialler)
         }
 
         func channelInactive(context: ChannelHandlerContext) {

@@ -55,13 +55,14 @@ import Foundation
         return ports
     }
 
-    /// Starts nodes with default settings that know each other.
-    func startNodes(_ count: Int) async throws {
+    /// Starts nodes that know each other.
+    func startNodes(_ count: Int, settings: [String] = SoakFleet.flags) async throws {
         let ports = try await takePorts(count)
         let peers = ports.indices.map { "n\($0 + 1)=\(ports[$0].address)" }
         for (position, own) in ports.enumerated() {
             let others = peers.filter { $0 != peers[position] }.flatMap { ["--peer", $0] }
-            nodes.append(try SoakFleet.makeNode("n\(position + 1)", at: own, flags: others, on: self))
+            nodes.append(
+                try SoakFleet.makeNode("n\(position + 1)", at: own, flags: others, settings: settings, on: self))
         }
         try await run(nodes.map { node in { try await node.start() } })
     }

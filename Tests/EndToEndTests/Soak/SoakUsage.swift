@@ -55,7 +55,7 @@ import Foundation
     }
 
     /// The resident memory of the process that has the node's data directory among its arguments.
-    private static func memory(of node: SoakNode) -> Int {
+    static func memory(of node: SoakNode) -> Int {
         func read(_ process: String, _ file: String) -> String {
             (try? String(contentsOfFile: "/proc/\(process)/\(file)", encoding: .utf8)) ?? ""
         }
