@@ -1,5 +1,8 @@
 import FlotillaConsensus
+import FlotillaMachines
+import FlotillaStorage
 import FlotillaWire
+import NIOCore
 import Testing
 
 @testable import FlotillaKernel
@@ -21,11 +24,37 @@ import Testing
         }
     }
 
-    @Test func `commands wait for the disk, and keep their order`() {
-        #expect(server.delayed.count == 2)
+    private func freeDisk() {
         fleet[1].hasPromptDisk = true
         fleet.sync(fleet[1])
         fleet.settle()
+    }
+
+    @Test func `a later command of low priority does not overtake them`() {
+        var put = ByteBuffer()
+        KeyValue.Command.put(KeyValue.Key("k"), ByteBuffer(), ifIndex: nil).encode(into: &put)
+        let low = client.submit([put], priority: .low, to: server.uid)[0]
+        freeDisk()
+        #expect(client.results[low]?.index == 6)
+    }
+
+    @Test func `nothing is appended that a connection has sent after a broken frame`() {
+        client.send { buffer in
+            buffer.writeFrame(.commands) { buffer in
+                let start = buffer.writerIndex
+                CommandBatch.begin(target: server.uid, into: &buffer)
+                CommandBatch.setCount(1, from: start, in: &buffer)
+            }
+        }
+        client.put(ofBytes: 10, to: server.uid)
+        freeDisk()
+        #expect(server.core.lastIndex == 5 && server.delayed.isEmpty)
+        #expect(fleet[1].kernel.memoryBytes == server.table.byteCount)
+    }
+
+    @Test func `commands wait for the disk, and keep their order`() {
+        #expect(server.delayed.count == 2)
+        freeDisk()
         #expect(numbers.map { client.results[$0]?.index } == [2, 3, 4, 5])
         #expect(client.link.flatMap { fleet[1].kernel.links[$0] }?.openCommandBytes == 0)
     }

@@ -26,7 +26,7 @@ extension Kernel {
             !isAnyPeerFull || refusalForFullMembers(of: server) == nil
         else { return false }
         append(all ? .max : Self.lowPriorityPerTurn, from: \.lowPriority, of: server)
-        return !server.lowPriority.isEmpty
+        return server.lowPriority.first.map { !isBehindDelayed($0, of: server) } ?? false
     }
 
     var hasRoomForLowPriority: Bool {

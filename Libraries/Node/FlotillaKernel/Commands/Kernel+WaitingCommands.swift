@@ -9,7 +9,14 @@ extension Kernel {
         link.openCommands += count
         link.openCommandBytes += items.readableBytes
         memoryBytes += items.readableBytes
-        queue.append(WaitingCommands.Batch(link: link, items: items, count: count, bytes: items.readableBytes))
+        queue.append(
+            WaitingCommands.Batch(
+                link: link, number: counters.framesReceived, items: items, count: count, bytes: items.readableBytes))
+    }
+
+    /// Whether an earlier frame of normal priority still waits. Commands of low priority must not overtake it.
+    func isBehindDelayed(_ batch: WaitingCommands.Batch, of server: HostedServer) -> Bool {
+        server.delayed.first.map { $0.number < batch.number } ?? false
     }
 
     /// Appends at most so many of the commands that wait in one of a leader's queues.
@@ -17,7 +24,7 @@ extension Kernel {
         _ limit: Int, from queue: ReferenceWritableKeyPath<HostedServer, WaitingCommands>, of server: HostedServer
     ) {
         var left = limit
-        while left > 0, let batch = server[keyPath: queue].first {
+        while left > 0, let batch = server[keyPath: queue].first, !isBehindDelayed(batch, of: server) {
             let count = min(left, batch.count)
             left -= count
             batch.link.openCommands -= count
@@ -35,7 +42,14 @@ extension Kernel {
                 batch.link.openCommands -= batch.count - count
                 memoryBytes -= batch.bytes
                 server[keyPath: queue].removeFromFirst(batch.count, bytes: batch.items.readableBytes)
-                refuseConnection(batch.link, FlotillaError(.refused, error.description), sendsError: true)
+                let refusal = FlotillaError(.refused, error.description)
+                let isLater = { (other: WaitingCommands.Batch) in
+                    other.link === batch.link && other.number > batch.number
+                }
+                reject(
+                    server.delayed.removeAll(where: isLater) + server.lowPriority.removeAll(where: isLater), by: server,
+                    refusal)
+                refuseConnection(batch.link, refusal, sendsError: true)
             }
         }
     }

@@ -7,6 +7,8 @@ struct WaitingCommands {
     /// The rest of one frame.
     struct Batch {
         var link: Link
+        /// Frames that came later have higher numbers.
+        var number: UInt64
         var items: ByteBuffer
         var count: Int
         /// How many bytes count as open on the connection.
