@@ -24,7 +24,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     /// Whether the client is not read from, because it does not read its responses.
     private var isPaused = false
-    /// That happens above this many unsent bytes.
+    /// A client is paused above this many unsent bytes.
     private static let pausingBytes = 8 << 20
     private var isFlushing = false
     private var backlogTimer: Scheduled<Void>?
@@ -136,6 +136,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         runtime.kernel.socketHolds(bytes, of: link)
         if link.isFromClient, isPaused != (bytes > Self.pausingBytes) {
             isPaused.toggle()
+            // A channel that is closing needs no option.
             try? channel.syncOptions?.setOption(.autoRead, value: !isPaused)
         }
         guard bytes > 0, backlogTimer == nil else { return }
@@ -149,11 +150,14 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// Sends everything that the link has.
     func flush(_ link: Link) {
         guard let context else { return link.drain { _ in } }
+        let hadBacklog = !context.channel.isWritable
         isFlushing = true
         link.drain { context.write(wrapOutboundOut($0), promise: nil) }
         context.flush()
         isFlushing = false
         reportBacklog()
+        // What has waited for room in the socket can go on now.
+        if hadBacklog, context.channel.isWritable { runtime.scheduleTurn() }
         if link.closesAfterFlush { close() }
     }
 
