@@ -47,7 +47,11 @@ let package = Package(
             name: "neighbours", dependencies: ["ThreeNodes", .product(name: "Flotilla", package: "flotilla")],
             path: "Neighbours", swiftSettings: swift),
         .executableTarget(
-            name: "trees", dependencies: ["ThreeNodes", .product(name: "Flotilla", package: "flotilla")],
+            name: "trees",
+            dependencies: [
+                "ThreeNodes", .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "Flotilla", package: "flotilla"),
+            ],
             path: "Trees", swiftSettings: swift),
         .executableTarget(
             name: "creation", dependencies: ["Halls", "ThreeNodes", .product(name: "Flotilla", package: "flotilla")],

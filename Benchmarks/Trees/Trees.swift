@@ -1,5 +1,6 @@
 import Flotilla
 import Foundation
+import NIOPosix
 import ThreeNodes
 
 /// trees: measures the machine `tree` alone, and then through the SDK on three nodes in this process.
@@ -14,12 +15,14 @@ import ThreeNodes
                 try await nodes.start("tree", of: Tree.self), try await nodes.start("kv", of: KeyValue.self)
             )
             try await measureDelay(of: tree)
+            for round in 1...3 {
+                try await measureQuietWatchers(of: nodes.start("tree", as: "watched-\(round)", of: Tree.self))
+            }
             for inFlight in [64, 1_000, 64, 1_000, 64, 1_000] {
                 let plain = try await rate(inFlight) { try await kv.put("/bench/\($0)", value) }
                 let own = try await rate(inFlight) { try await tree.put("/bench/\($0)", value) }
                 print("\(inFlight) in flight: kv \(plain) puts/s, tree \(own), \(100 * own / plain) %")
             }
-            try await measureQuietWatchers(of: tree)
         }
     }
 
@@ -53,22 +56,28 @@ import ThreeNodes
 
     static func measureQuietWatchers(of tree: ClusterClient<Tree>) async throws {
         let addresses = try await tree.location().configuration.members.map(\.address)
+        // The first seconds fill the tree.
+        _ = try await rate(64) { try await tree.put("/bench/\($0)", value) }
         let alone = try await rate(64) { try await tree.put("/bench/\($0)", value) }
+        // Watchers are other programs, so they don't share the writer's thread.
+        var configuration = ClientConfiguration()
+        configuration.eventLoopGroup = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         var clients: [FlotillaClient] = []
         try await withThrowingTaskGroup(of: Void.self) { group in
             for number in 0..<1_000 {
-                clients.append(try await FlotillaClient.connect(to: [addresses[number % addresses.count]]))
-                let watch = try await clients[number].tree("tree").watch("/quiet/\(number)")
+                clients.append(
+                    try await FlotillaClient.connect(
+                        to: [addresses[number % addresses.count]], configuration: configuration))
+                let watch = try await clients[number].cluster(tree.name, of: Tree.self).watch("/quiet/\(number)")
                 group.addTask { for try await _ in watch {} }
             }
-            // The first seconds let the watches slow down.
-            _ = try await rate(64) { try await tree.put("/bench/\($0)", value) }
             let beside = try await rate(64) { try await tree.put("/bench/\($0)", value) }
             print(
                 "64 in flight: \(alone) puts/s alone, \(beside) beside 1,000 quiet watchers, \(100 * beside / alone) %")
             group.cancelAll()
         }
         for client in clients { await client.shutdown() }
+        try await configuration.eventLoopGroup.shutdownGracefully()
     }
 }
 

@@ -5,7 +5,7 @@ import FlotillaWire
 import NIOCore
 
 /// The servers that have applied entries since some of their parked queries were checked. All their checks together
-/// get a tenth of the event loop's time, so under load one check covers many entries.
+/// get 5 % of the event loop's time, so under load one check covers many entries.
 struct Rechecks {
     private var flows = FairQueue(headStart: Int(TurnBudget.stepNanoseconds))
     private var pauseEnd = Instant(nanoseconds: 0)
@@ -19,7 +19,7 @@ struct Rechecks {
 
     mutating func charge(_ nanoseconds: UInt64, to flow: Int, at now: Instant) {
         flows.charge(Int(nanoseconds), to: flow)
-        pauseEnd = now + .nanoseconds(10 * min(nanoseconds, TurnBudget.turnNanoseconds))
+        pauseEnd = now + .nanoseconds(20 * min(nanoseconds, TurnBudget.turnNanoseconds))
     }
 }
 

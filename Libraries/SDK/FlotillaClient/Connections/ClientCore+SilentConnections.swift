@@ -8,15 +8,22 @@ extension ClientCore {
     /// Every client may list nodes, and hardly any has a name after this one. If it were invalid, all would be listed.
     private static let ping = ClientRequest.listNodes(after: try? NodeName("zzzz"))
 
+    var tickInterval: TimeAmount {
+        max(
+            .milliseconds(5),
+            .nanoseconds(configuration.suspicionTimeout.timeAmount.nanoseconds / Int64(ConnectionWatch.ticksPerTimeout))
+        )
+    }
+
     /// Ticks for as long as something is open, or a session depends on its connection.
     func ensureWatching() {
         guard !isWatching, !isShutDown else { return }
         isWatching = true
-        let interval = max(.milliseconds(5), configuration.suspicionTimeout / ConnectionWatch.ticksPerTimeout)
-        eventLoop.assumeIsolated().scheduleTask(in: interval.timeAmount) { [self] in
+        eventLoop.assumeIsolated().scheduleTask(in: tickInterval) { [self] in
             for link in links { if let connection = link.connection { tick(connection) } }
+            if !sweepScheduled { sweep(.now()) }
             isWatching = false
-            if sweepScheduled || clusters.contains(where: hasWatchedSession) { ensureWatching() }
+            if sweepScheduled || table.openCount > 0 || clusters.contains(where: hasWatchedSession) { ensureWatching() }
         }
     }
 

@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 
 extension ClientCore {
-    /// Checks all deadlines soon, and again every 20 milliseconds while something is open. Single operations have no
+    /// Checks all deadlines soon, and again every 20 milliseconds while one may be near. Single operations have no
     /// timer.
     func ensureSweep() {
         guard !sweepScheduled, !isShutDown else { return }
@@ -14,7 +14,7 @@ extension ClientCore {
         }
     }
 
-    private func sweep(_ now: NIODeadline) {
+    func sweep(_ now: NIODeadline) {
         expireOperations(now)
         expireWaiters { $0.deadline <= now }
         admitWaitersOfSmallRoutes()
@@ -26,12 +26,21 @@ extension ClientCore {
         }
         for link in links { expireRequests(link, now) }
         endTurn()
-        let idle =
-            table.openCount == 0 && clusters.allSatisfy { $0.leaderWaiters.isEmpty && $0.sessionWaiters.isEmpty }
+        let hasNoWaiters =
+            clusters.allSatisfy { $0.leaderWaiters.isEmpty && $0.sessionWaiters.isEmpty }
             && links.allSatisfy { $0.waiting.isEmpty && !($0.connection?.hasRequestWithDeadline ?? false) }
-        guard idle else { return ensureSweep() }
+        guard hasNoWaiters else { return ensureSweep() }
+        guard table.openCount == 0 else { return canWaitForTick(now) ? () : ensureSweep() }
         submissions.dropSpares()
         for cluster in clusters { cluster.silentSince = nil }
+    }
+
+    /// Whether the next tick of the connections is soon enough for a sweep. A client with quiet watches always has an open
+    /// query, and would otherwise wake up 50 times a second.
+    private func canWaitForTick(_ now: NIODeadline) -> Bool {
+        tickInterval <= .milliseconds(125) && earliestDeadline > now + tickInterval * 2
+            && !submissions.hasContendingRoutes
+            && clusters.allSatisfy { $0.silentSince == nil }
     }
 
     private func admitWaitersOfSmallRoutes() {
