@@ -117,6 +117,19 @@ import Testing
         #expect(fleet[leader].sentToPeers.count { $0 == .snapshotPart } == 41)
     }
 
+    @Test func `what is left of a snapshot counts as queued for the member's node`() async throws {
+        for number in 0..<40 { #expect(await files.put("k\(number)", String(repeating: "x", count: 200_000))) }
+        await snapshot()
+        fleet.olderNodes = [fleet[behind].name]
+        fleet.delay = { _, _ in .milliseconds(50) }
+        fleet.heal()
+        let kernel = fleet[leader].kernel
+        let peer = try #require(kernel.peersByID[fleet[behind].id])
+        for range in [7_000_000...9_000_000, 3_000_000...4_000_000, 0...0] {
+            #expect(await files.run { range.contains(kernel.queuedBytes(for: peer)) })
+        }
+    }
+
     @Test func `a repeated request brings a chunk again only once the first copy can't be on its way`() {
         var (stream, pings) = (ChunkStream(), PingExchange())
         func request() -> Bool { stream.request(.file(offset: 0), pings) }

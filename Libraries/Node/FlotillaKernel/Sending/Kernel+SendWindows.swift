@@ -56,13 +56,16 @@ extension Kernel {
         arm(server)
     }
 
-    /// About how many bytes wait to be sent to a node: on its connection, and in the logs of the servers that wait for
-    /// their turn.
+    /// About how many bytes wait to be sent to a node: on its connection, in the logs of the servers that wait for
+    /// their turn, and in the snapshots that it receives.
     func queuedBytes(for peer: Peer) -> Int {
         guard peer.isUp, let link = peer.link else { return 0 }
-        return Set(peer.window.waitingFlows + peer.fetches.waitingFlows).reduce(link.unsentBytes) { sum, flow in
-            guard let server = servers[flow: flow], let next = server.nextIndex(for: peer) else { return sum }
-            return sum + server.bytesOfLog(from: next)
+        let receiving = trackedServers.filter { !$0.isDeleted && !$0.storage.outgoing.isEmpty }.map(\.flow)
+        return Set(peer.window.waitingFlows + peer.fetches.waitingFlows + receiving).reduce(link.unsentBytes) {
+            sum, flow in
+            guard let server = servers[flow: flow] else { return sum }
+            return sum
+                + (server.bytesLeftOfTransfer(to: peer) ?? server.nextIndex(for: peer).map(server.bytesOfLog) ?? 0)
         }
     }
 
@@ -111,5 +114,14 @@ extension HostedServer {
             let average = slice.segment.entryBytes / max(1, slice.segment.count)
             return sum + average * (slice.range.upperBound.next - slice.range.lowerBound)
         }
+    }
+
+    /// About how much a node lacks of the snapshot that it receives, and of the log behind it; `nil` if it receives none.
+    fileprivate func bytesLeftOfTransfer(to node: Peer) -> Int? {
+        guard let transfer = storage.outgoing.first(where: { peer(of: $0.key) === node })?.value,
+            let file = transfer.file
+        else { return nil }
+        let size = file.liveCount > 0 ? min(liveBytes, 1 << 40) : Int(clamping: file.bytes)
+        return max(0, size - transfer.chunks.acknowledgedBytes) + bytesOfLog(from: file.index.next)
     }
 }

@@ -7,11 +7,13 @@ import NIOCore
 /// A request acknowledges the chunks before its position. The sender may run ahead of the requests, so that a long round
 /// trip does not limit the speed.
 struct ChunkStream {
-    /// How far a sender runs ahead. That fills 250 Mbit/s at a round trip of 250 ms.
+    /// How far a sender runs ahead. That fills 260 Mbit/s at a round trip of 250 ms.
     static let aheadBytes = 8 << 20
 
     private var sent = Deque<(position: SnapshotPosition, bytes: Int, mark: PingExchange.Mark)>()
     private var sentBytes = 0
+    /// How many bytes of the snapshot the member has acknowledged.
+    private(set) var acknowledgedBytes = 0
     private var lastRequest: SnapshotPosition?
     /// The chunk that is being read, or waits for the connection.
     private(set) var preparing: SnapshotPosition?
@@ -21,7 +23,11 @@ struct ChunkStream {
     /// - Returns: whether the chunk must be read. It need not if it is on its way.
     mutating func request(_ position: SnapshotPosition, _ pings: PingExchange) -> Bool {
         let isRepeated = exchange(&lastRequest, with: position) == position
-        while let first = sent.first, first.position != position { sentBytes -= sent.removeFirst().bytes }
+        while let first = sent.first, first.position != position {
+            sentBytes -= sent.removeFirst().bytes
+            acknowledgedBytes += first.bytes
+        }
+        if position == .file(offset: 0) { acknowledgedBytes = 0 }
         if sent.first.map({ !isRepeated || !pings.hasPassed($0.mark) }) ?? (preparing == position) { return false }
         (sent, sentBytes, preparing, following) = ([], 0, position, nil)
         return true
