@@ -72,7 +72,9 @@ extension Kernel {
         guard let lane, let item = lane.items.first else { return false }
         let began = stopwatch()
         let isGivenUp = lane.link.map { !$0.isOpen || item.deadline <= now } ?? false
-        if isGivenUp { item.refuse(FlotillaError(.busy, "it has waited too long behind other requests")) }
+        if isGivenUp {
+            item.refuse(FlotillaError(.busy, "the request has waited too long behind others on \(identity.name)"))
+        }
         if isGivenUp || item.run() {
             lane.items.removeFirst()
             room.releaseRequest(of: item.bytes, flow: flow)

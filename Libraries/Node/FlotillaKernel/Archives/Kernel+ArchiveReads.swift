@@ -39,7 +39,7 @@ extension Kernel {
     private func announceSnapshots(since number: UInt64, _ ticket: RequestTicket) {
         let news = snapshotNews.since(number)
         guard snapshotNews.waiters.count < Limits.announcedSnapshots else {
-            return respond(.error(FlotillaError(.busy, "too many wait for snapshots")), to: ticket)
+            return respond(.error(FlotillaError(.busy, "too many requests wait for the next snapshot")), to: ticket)
         }
         guard news.snapshots.isEmpty, !news.isIncomplete else {
             return respond(.archive(.announced(news)), to: ticket)
@@ -183,7 +183,7 @@ extension Kernel {
         let last = committedHere(server)
         guard index <= last else {
             guard !server.logWaiters.isFull else {
-                return respond(.error(FlotillaError(.busy, "too many wait for entries")), to: ticket)
+                return respond(.error(FlotillaError(.busy, "too many requests wait for entries")), to: ticket)
             }
             server.logWaiters.add(ticket, for: index)
             trackTimeouts(of: server)

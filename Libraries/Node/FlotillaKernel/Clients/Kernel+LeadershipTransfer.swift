@@ -36,7 +36,13 @@ extension Kernel {
         // It was deposed while the target was catching up.
         case .timedOut where server.core.role != .leader, .notUpToDate where server.core.role != .leader:
             .error(notLeader(server))
-        case .timedOut, .notUpToDate:
+        // On a full link the request to take over may still be on its way.
+        case .timedOut:
+            .error(
+                FlotillaError(
+                    .notUpToDate,
+                    "the target has not taken over in time, and still may; \(server.creation.id) leads for now"))
+        case .notUpToDate:
             .error(FlotillaError(.notUpToDate, "the target has not taken over in time; \(server.creation.id) leads on"))
         case .refused(.alreadyLeader): .error(FlotillaError(.alreadyLeader, "\(server.creation.id) leads already"))
         case .refused(.unknownMember):

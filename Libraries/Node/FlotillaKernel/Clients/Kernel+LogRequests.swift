@@ -15,7 +15,7 @@ extension Kernel {
         }
         guard server.applied < entry.index else { return answerApplied(entry, by: server, ticket) }
         guard !server.applyWaiters.isFull else {
-            return respond(.error(FlotillaError(.busy, "too many wait for entries")), to: ticket)
+            return respond(.error(FlotillaError(.busy, "too many requests wait for entries")), to: ticket)
         }
         server.applyWaiters.insert(ticket, for: entry, sortedBy: \.index)
         trackTimeouts(of: server)
