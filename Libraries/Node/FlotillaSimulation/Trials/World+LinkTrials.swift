@@ -40,6 +40,7 @@ extension World {
         let terms = leaders.map(\.server.core.term)
         limitLinks(toBytesPerSecond: 60_000)
         network.settings.bufferBytes = random.pick([16 << 10, 1 << 20])
+        let before = network.bytesSent(from: nodes[0], to: nodes[2])
         let sent = leaders.prefix(random.number(1...2)).map {
             trialClient.write(to: $0.server, on: $0.host, bytes: 400_000)
         }
@@ -47,6 +48,8 @@ extension World {
             checkNoElection(of: leaders.map(\.server), since: terms)
             return sent.allSatisfy { trialClient.answer($0) != nil }
         }
+        let carried = network.bytesSent(from: nodes[0], to: nodes[2]) - before
+        if carried > 480_000 { fail(.sharedLink, "n\(nodes[2] + 1) is sent \(carried) bytes for a command of 400,000") }
         return reached("take a long command", isTaken)
     }
 
