@@ -208,10 +208,12 @@ chaos: ## kills nodes of three under load for ten minutes; nothing acknowledged 
 	Tests/scripts/build-tests
 	FLOTILLA_CHAOS_SECONDS=$${FLOTILLA_CHAOS_SECONDS:-600} Tests/scripts/run-tests --filter ChaosTests
 
-soak: ## operators, lock holders, queue workers and slow links under faults for half an hour (FLOTILLA_SOAK_SECONDS=1800)
+soak: ## operators, lock holders and queue workers under faults, then slow links; half an hour each (FLOTILLA_SOAK_SECONDS=1800)
 	ops/need-packages $(LIBRARIES)
 	Tests/scripts/build-tests
-	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SoakTests
+	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SoakTests --skip SlowLinks
+	# Its greedy client would leave the operators of the other fleets too little processor time.
+	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SlowLinksSoakTests
 
 etcd-clients: ## Kubernetes, Patroni and other clients of etcd under faults, for 45 minutes (FLOTILLA_SOAK_SECONDS=1800)
 	ops/need-packages $(LIBRARIES) $(TOOLS) patroni postgresql python3-etcd python3-venv
