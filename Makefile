@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-trees \
-	benchmarks simulate simulate-coverage mutants chaos soak compose-test programs package install clean \
+	benchmarks simulate simulate-coverage models mutants chaos soak compose-test programs package install clean \
 	check api-check docs fleet etcd-clients etcd-messages test-sources test-build test-units test-clocked test-end-to-end \
 	test-deployment test-soak test-etcd test-worlds test-pieces test-outside
 
@@ -199,6 +199,10 @@ benchmarks: build ## measures everything that docs/benchmarks shows, and keeps i
 	ops/need-packages python3 $(PEERS)
 	# A row that fails is said in the table, and keeps nobody from the comparison.
 	status=0; Benchmarks/scripts/bench '*' --runs 3 --save system || status=$$?; Benchmarks/scripts/bench-peers --save peers; exit $$status
+
+models: ## checks the models of protocols in Tests/Models, and that their faulty variants fail
+	ops/need-packages spin gcc
+	Tests/scripts/check-models
 
 mutants: ## plants known bugs and shows that the simulator finds every one (FLOTILLA_MUTANT_SEEDS=100)
 	Tests/scripts/mutants
