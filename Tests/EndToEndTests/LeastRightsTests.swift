@@ -60,7 +60,10 @@ struct LeastRightsTests {
     private static let members = """
         cluster start orders --members n1
         trigger-election n1 --cluster orders
-        member add orders@N2
+        cluster resize orders --size 1
+        cluster forget orders => 1
+        member add orders@n3
+        member move orders@n3 N2
         member add orders@n3
         member list --cluster orders
         transfer-leadership n2 --cluster orders
@@ -92,6 +95,7 @@ struct LeastRightsTests {
         cluster list
         overview
         node status
+        node ready n3 --wait
         node can-stop n3 --wait
         node drain n3
         node undrain n3

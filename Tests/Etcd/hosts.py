@@ -29,7 +29,7 @@ def free_address() -> str:
             return f"127.0.0.1:{port}"
 
 
-def until(what: str, check: Callable[[], Value], seconds: float = 60) -> Value:
+def until(what: str, check: Callable[[], Value], seconds: float = 60, pause: float = 0.05) -> Value:
     """Returns the first true result. A server that is not there yet counts as false."""
     deadline, last = time.monotonic() + seconds, None
     while time.monotonic() < deadline:
@@ -38,7 +38,7 @@ def until(what: str, check: Callable[[], Value], seconds: float = 60) -> Value:
                 return result
         except (OSError, HTTPException, Refused) as error:
             last = error
-        time.sleep(0.05)
+        time.sleep(pause)
     raise AssertionError(f"not within {seconds} seconds: {what} (last error: {last})")
 
 

@@ -4,7 +4,7 @@ import contextlib
 import unittest
 
 from grpc_client import Connection, decode, encode
-from hosts import FlotillaHosts, free_address, run, until
+from hosts import BIN, FlotillaHosts, free_address, run, until
 from json_client import Client, Refused, b64, revision
 
 
@@ -89,3 +89,25 @@ class StoreTests(unittest.TestCase):
             hosts.flotilla("cluster", "start", "etcd", "--machine=tree", "--members=n0", "--set", "first-revision=500")
             until("the new store is served", lambda: revision(client.get("a", serializable=True)) == 500)
             self.assertEqual(next(client.watch(key=b64("a"), start_revision=2))["compact_revision"], "500")
+
+    def test_a_gateway_is_ready_while_it_has_the_store_that_its_clients_know(self):
+        with FlotillaHosts(1) as hosts:
+            pages = Client(f"http://{free_address()}")
+            url, gateway = hosts.gateway("--cluster", "own", "--never-create", "--metrics-listen", pages.address)
+            until("it names the cure", lambda: "flotilla cluster start own" in gateway.output())
+            self.assertEqual(pages.request("GET", "/readyz")[0], 503)
+            hosts.flotilla("cluster", "start", "own", "--machine=tree", "--members=n0")
+            until("it is ready", lambda: pages.request("GET", "/readyz")[0] == 200)
+            written = Client(url).put("a", "1")
+            hosts.flotilla("cluster", "delete", "own")
+            hosts.flotilla("cluster", "start", "own", "--machine=tree", "--members=n0")
+            until("it refuses the empty store", lambda: "another cluster has the name" in gateway.output())
+            self.assertEqual(pages.request("GET", "/readyz")[0], 503)
+            kept = until("the data is kept", lambda: run(BIN / "flotilla-archiver", "discarded", hosts.folder / "n0"))
+            hosts.flotilla("cluster", "delete", "own")
+            run(BIN / "flotilla-archiver", "restore", "--discarded", kept.split()[-1], "--cluster=own", "--members=n0",
+                "--raise", *hosts.reach())
+            until("it is ready again", lambda: pages.request("GET", "/readyz")[0] == 200)
+            answer = Client(url).get("a")
+            self.assertEqual(answer["kvs"][0]["value"], b64("1"))
+            self.assertGreater(revision(answer), written)

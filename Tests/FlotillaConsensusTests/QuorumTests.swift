@@ -3,24 +3,55 @@ import Testing
 
 @testable import FlotillaConsensus
 
-@Suite struct QuorumTests {
-    @Test func `a majority is more than half`() {
-        #expect((1...7).map { Quorum.size(voters: $0) } == [1, 2, 2, 3, 3, 4, 4])
+@Suite("Majorities")
+struct QuorumTests {
+    private func configuration(
+        voters: Int, learners: Int = 0, movesAt level: FormatLevel? = nil
+    ) throws -> ClusterConfiguration {
+        var configuration = ClusterConfiguration(
+            members: try (0..<voters + learners).map { number in
+                Member(
+                    id: try ServerID("c@n\(number)"), uid: ServerUID(high: 1, low: UInt64(number)), nodeID: .none,
+                    address: NodeAddress(host: "h", port: 1), role: number < voters ? .voter : .nonVoter)
+            })
+        if let level {
+            configuration.formatLevel = level
+            configuration.move = .init(old: configuration.members[0].uid, new: configuration.members[1].uid)
+        }
+        return configuration
     }
 
-    @Test func `what a majority has reached is the highest index that so many have`() {
-        var random = SplitMix64(seed: 3)
-        for _ in 0..<2_000 {
-            let count = Int.random(in: 1...15, using: &random)
-            let matches = (0..<count).map { _ in LogIndex(UInt64.random(in: 0...9, using: &random)) }
-            let expected = (0...9).reversed().first { index in
-                matches.filter { $0 >= LogIndex(UInt64(index)) }.count > count / 2
-            }
-            #expect(Int(Quorum.reached(voters: count, members: count) { matches[$0] }.rawValue) == expected)
+    @Test func `are more than half of the voters`() throws {
+        let sizes = try (1...7).map { count in
+            let quorum = Quorum(try configuration(voters: count, learners: 2), seenBy: .none)
+            return (0...count).first { agreeing in quorum.isMet { $0 < agreeing || $0 >= count } }
+        }
+        #expect(sizes == [1, 2, 2, 3, 3, 4, 4])
+    }
+
+    @Test(arguments: 2...7)
+    func `with a shared seat are majorities of both configurations`(_ voters: Int) throws {
+        let joint = try configuration(voters: voters, movesAt: .healing)
+        let earlier = Quorum(try configuration(voters: voters, movesAt: .moves), seenBy: .none)
+        for set in 0..<1 << voters {
+            let expected = [1, 2].allSatisfy { (set & ~$0).nonzeroBitCount > (voters - 1) / 2 }
+            #expect(Quorum(joint, seenBy: .none).isMet { set >> $0 & 1 == 1 } == expected)
+            #expect(joint.hasMajority { set >> $0.low & 1 == 1 } == expected)
+            #expect(earlier.isMet { set >> $0 & 1 == 1 } == (set.nonzeroBitCount > voters / 2))
         }
     }
 
-    @Test func `without voters nothing is reached`() {
-        #expect(Quorum.reached(voters: 0, members: 1) { _ in .zero } == .zero)
+    @Test(arguments: 1...Limits.members)
+    func `have reached the median index`(_ count: Int) throws {
+        var random = SplitMix64(seed: UInt64(count))
+        let quorum = Quorum(try configuration(voters: count), seenBy: .none)
+        for _ in 0..<200 {
+            let matches = (0...count).map { _ in LogIndex(random.next() % 6) }
+            #expect(quorum.reached { matches[$0] } == matches.prefix(count).sorted(by: >)[count / 2])
+        }
+    }
+
+    @Test func `reach nothing without voters`() throws {
+        #expect(Quorum(try configuration(voters: 0, learners: 1), seenBy: .none).reached { _ in LogIndex(5) } == .zero)
     }
 }

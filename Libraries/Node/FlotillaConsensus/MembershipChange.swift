@@ -57,7 +57,11 @@ extension ClusterConfiguration {
             guard member(new.uid) == nil else { throw .alreadyMember }
             try changed.add(new, target: target)
             changed.move = Move(old: uid, new: new.uid)
-        case .raiseLevel(let level): changed.formatLevel = max(formatLevel, level)
+        case .raiseLevel(let level):
+            // The level decides how the votes of an open move count.
+            guard move == nil else { throw .notPermitted }
+            changed.formatLevel = max(formatLevel, level)
+            if intent == nil { changed.pin() }
         }
         guard changed.members.contains(where: \.isVoter) else { throw .lastVoter }
         return changed
@@ -65,8 +69,7 @@ extension ClusterConfiguration {
 
     private mutating func remove(_ uid: ServerUID) throws(MembershipRefusal) {
         guard member(uid) != nil else { throw .notMember }
-        members.removeAll { $0.uid == uid }
-        if move?.involves(uid) == true { move = nil }
+        self = removing(uid)
     }
 
     private mutating func add(_ new: Member, target: LogIndex) throws(MembershipRefusal) {
@@ -83,9 +86,4 @@ extension ClusterConfiguration {
         guard !new.isPromotable || old.role == .nonVoter else { throw .alreadyMember }
         members[position].role = new.role
     }
-}
-
-extension Member {
-    /// Whether this is a learner that is to become a voter.
-    var isPromotable: Bool { if case .promotable = role { true } else { false } }
 }

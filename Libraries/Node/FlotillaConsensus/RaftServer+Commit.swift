@@ -18,9 +18,8 @@ extension RaftServer {
     /// The leader counts as one voter, with what is durable on its own disk. So an entry can be committed before it is
     /// durable here.
     mutating func countCommitted(actions: inout Actions) {
-        let own = isVoter ? durableIndex : .zero
-        let reached = Quorum.reached(voters: voterCount, members: peers.count + 1) { [peers] member in
-            member == peers.count ? own : peers[member].isVoter ? peers[member].progress.match : .zero
+        let reached = quorum.reached { [peers, durableIndex] in
+            $0 == peers.count ? durableIndex : peers[$0].progress.match
         }
         guard reached > commitIndex, logTerms.term(at: reached) == term else { return }
         advanceCommit(to: reached)

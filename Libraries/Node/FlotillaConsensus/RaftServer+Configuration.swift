@@ -20,7 +20,7 @@ extension RaftServer {
         }
         isLeaderUpAndVoter = findsLeaderUpAndVoter
         isVoter = configuration.isVoter(uid)
-        voterCount = configuration.voters.count
+        quorum = Quorum(configuration, seenBy: uid)
         formatLevel = configuration.formatLevel
         hasPromotable = configuration.members.contains { $0.isPromotable }
         if configuration.member(uid) != nil {

@@ -37,7 +37,9 @@ extension RaftServer {
     mutating func reluctantToLead(_ isReluctant: Bool, now: Instant) {
         guard isReluctant != isReluctantToLead else { return }
         isReluctantToLead = isReluctant
-        if role == .follower, electionDeadline != nil, voterCount > 1 { armElectionTimer(electionDelay, now: now) }
+        if role == .follower, electionDeadline != nil, quorum.voterCount > 1 {
+            armElectionTimer(electionDelay, now: now)
+        }
     }
 
     /// Has this server wait longer before it campaigns, or not any more. Unlike a reluctant one, it takes over when its
@@ -45,7 +47,7 @@ extension RaftServer {
     package mutating func setLastChoice(_ isLastChoice: Bool, now: Instant) {
         guard isLastChoice != self.isLastChoice else { return }
         self.isLastChoice = isLastChoice
-        if role == .follower, electionDeadline != nil, voterCount > 1, lastIndex > .zero {
+        if role == .follower, electionDeadline != nil, quorum.voterCount > 1, lastIndex > .zero {
             armElectionTimer(electionDelay, now: now)
         }
         deadline = earliestDeadline
@@ -164,10 +166,7 @@ extension RaftServer {
     }
 
     /// Whether a majority of the voters has granted the current request. This server counts itself if it is a voter.
-    private var hasWon: Bool {
-        let granted = peers.reduce(isVoter ? 1 : 0) { $0 + ($1.isVoter && $1.hasGranted ? 1 : 0) }
-        return granted >= Quorum.size(voters: voterCount)
-    }
+    private var hasWon: Bool { isMajority(\.hasGranted) }
 
     mutating func receive(_ reply: VoteReply, from sender: ServerUID, now: Instant, actions: inout Actions) {
         guard reply.granted else {
@@ -195,12 +194,7 @@ extension RaftServer {
 
     /// Whether a majority of the voters has voted for this server in its current term. It counts itself if it is a
     /// voter.
-    private var hasVotes: Bool {
-        let votes = peers.reduce(isVoter ? 1 : 0) {
-            $0 + ($1.isVoter && $1.isInElectorate && $1.lastVoteTerm == term ? 1 : 0)
-        }
-        return votes >= Quorum.size(voters: voterCount)
-    }
+    private var hasVotes: Bool { isMajority { $0.isInElectorate && $0.lastVoteTerm == term } }
 
     /// Candidate: cuts the election short if nobody can win this term any more.
     ///
@@ -210,7 +204,7 @@ extension RaftServer {
     private mutating func endLostElectionEarly(_ reply: VoteReply, from sender: ServerUID, now: Instant) {
         guard !hasRetriedEarly, role == .candidate, reply.kind == campaignKind, reply.term == term,
             position(of: sender) != nil,
-            peers.count(where: { $0.isVoter && $0.isUp }) < Quorum.size(voters: voterCount)
+            !isMajority(withSelf: false, \.isUp)
         else { return }
         hasRetriedEarly = true
         let next = now + random.duration(in: settings.lostElectionDelay)

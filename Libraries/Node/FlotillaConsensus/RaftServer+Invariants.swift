@@ -40,7 +40,7 @@ extension RaftServer {
             ("the configuration is in the log", configurations.latest.index <= lastIndex),
             ("the vote is the configuration's", isVoter == configuration.isVoter(uid)),
             ("what is noted of the leader is true", isLeaderUpAndVoter == findsLeaderUpAndVoter),
-            ("voters are counted", voterCount == configuration.voters.count),
+            ("voters are counted", quorum == Quorum(configuration, seenBy: uid)),
             ("who is outside is named nowhere", isInNoConfiguration == (hasBeenMember && !configurations.names(uid))),
             (
                 "one configuration at a time",
@@ -83,8 +83,7 @@ extension RaftServer {
     }
 
     private var isMajorityWatched: Bool {
-        let heard = peers.count { $0.isVoter && $0.isHeard } + (isVoter ? 1 : 0)
-        return quorumDeadline != nil || heard >= Quorum.size(voters: voterCount)
+        quorumDeadline != nil || isMajority(\.isHeard)
     }
 
     private func checks(of peer: Peer) -> [(String, Bool)] {

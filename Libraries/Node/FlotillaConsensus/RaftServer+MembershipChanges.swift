@@ -23,9 +23,20 @@ extension RaftServer {
     public mutating func changeMembership(
         _ change: MembershipChange, now: Instant, actions: inout Actions
     ) -> Result<LogIndex, MembershipRefusal> {
+        changeMembership(change, now: now, actions: &actions) { _ in }
+    }
+
+    /// The same with a change of the intent, or with only that.
+    ///
+    /// - Parameter amend: gets the changed configuration. It must not touch the members.
+    package mutating func changeMembership(
+        _ change: MembershipChange?, now: Instant, actions: inout Actions, amend: (inout ClusterConfiguration) -> Void
+    ) -> Result<LogIndex, MembershipRefusal> {
         if let refusal = membershipRefusal { return .failure(refusal) }
         do {
-            let changed = try configuration.applying(change, target: lastIndex)
+            var changed = configuration
+            if let change { changed = try changed.applying(change, target: lastIndex) }
+            amend(&changed)
             appendConfiguration(changed, now: now, actions: &actions)
         } catch {
             return .failure(error)
@@ -39,8 +50,10 @@ extension RaftServer {
         guard role == .leader, hasPromotable, membershipRefusal == nil else { return }
         var changed = configuration
         // The new member of a move must apply entries too, which only the caller can find out.
-        let found = changed.members.firstIndex { $0.uid != changed.move?.new && hasReachedTarget($0) }
-        guard let position = found else { return }
+        func isDue(_ member: Member) -> Bool { member.uid != changed.move?.new && hasReachedTarget(member) }
+        guard let position = changed.members.firstIndex(where: isDue),
+            !changed.promotesInPairs || changed.members.count(where: isDue) >= 2
+        else { return }
         changed.members[position].role = .voter
         appendConfiguration(changed, now: now, actions: &actions)
     }

@@ -93,8 +93,7 @@ extension RaftServer {
     /// (check-quorum).
     mutating func checkQuorum(now: Instant, actions: inout Actions) {
         guard role == .leader else { return }
-        let heard = peers.reduce(isVoter ? 1 : 0) { $0 + ($1.isVoter && $1.isHeard ? 1 : 0) }
-        if heard >= Quorum.size(voters: voterCount) {
+        if isMajority({ $0.isHeard }) {
             quorumDeadline = nil
         } else if quorumDeadline == nil {
             quorumDeadline = now + settings.electionTimeout

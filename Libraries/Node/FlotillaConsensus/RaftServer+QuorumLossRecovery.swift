@@ -25,6 +25,7 @@ extension RaftServer {
         removedAt = nil
         var alone = ClusterConfiguration(members: [member])
         alone.formatLevel = configuration.formatLevel
+        alone.intent = configuration.intent.map { Intent(voters: $0.voters, isManaged: false) }
         logTerms.append(count: 1, term: term)
         configurations.append(index: lastIndex, alone)
         adoptConfiguration(now: now)

@@ -100,8 +100,7 @@ extension RaftServer {
     ///
     /// - Returns: whether it has.
     mutating func finishReadRound(actions: inout Actions) -> Bool {
-        let votes = peers.reduce(isVoter ? 1 : 0) { $0 + ($1.isVoter && reads.answered.contains($1.uid) ? 1 : 0) }
-        guard votes >= Quorum.size(voters: voterCount) else { return false }
+        guard isMajority({ reads.answered.contains($0.uid) }) else { return false }
         for read in reads.finish() {
             switch read.origin {
             case .local(let token): actions.append(.readReady(token: token, index: read.index))

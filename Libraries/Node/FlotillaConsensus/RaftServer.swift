@@ -77,7 +77,7 @@ public struct RaftServer: Sendable {
     /// All other members, in the order of the latest configuration.
     var peers: [Peer] = []
     var isVoter = false
-    var voterCount = 0
+    var quorum = Quorum()
     /// The format level of the latest configuration.
     package internal(set) var formatLevel = FormatLevel.original
     /// Whether the latest configuration has a learner that is to become a voter.

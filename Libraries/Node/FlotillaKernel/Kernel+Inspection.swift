@@ -31,6 +31,9 @@ extension Kernel {
         peers.contains { $0.name == node && $0.isUp && $0.link != nil }
     }
 
+    /// The disks of the other nodes that are up.
+    package var nodesUp: [NodeID] { peers.filter(\.isUp).compactMap(\.id) }
+
     /// Whether the roster is on disk as it is now.
     package var isRosterSaved: Bool { rosterBook.isSaved }
 

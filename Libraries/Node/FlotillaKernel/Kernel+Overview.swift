@@ -11,10 +11,10 @@ extension Kernel {
     func overview(after last: ServerID? = nil, limit: UInt32 = 0) -> NodeOverview {
         func isWanted(_ id: ServerID) -> Bool { last.map { id > $0 } ?? true }
         var rest: [(id: ServerID, show: () -> NodeOverview.Server)] = []
-        for server in servers where isWanted(server.creation.id) {
+        for server in servers where !server.isCatalogue && isWanted(server.creation.id) {
             rest.append((server.creation.id, { self.overview(of: server) }))
         }
-        for server in lost.values {
+        for server in lost.values where !server.isCatalogue {
             guard let shown = overview(ofLost: server), isWanted(shown.id) else { continue }
             rest.append((shown.id, { shown }))
         }
@@ -54,10 +54,13 @@ extension Kernel {
         [
             NamedValue("servers", UInt64(servers.runningCount)),
             NamedValue("stopped_servers", UInt64(stopped.all.count)),
-            NamedValue("lost_servers", UInt64(lost.count)),
+            NamedValue("lost_servers", UInt64(lost.values.count { !$0.isCatalogue })),
             NamedValue("deletions", UInt64(deletions.count)),
             NamedValue("duplicate_names", UInt64(duplicateNames)),
             NamedValue("format_level", UInt64(ownRow.level.rawValue)),
+            NamedValue("auto_heal", configuration.healsAutomatically ? 1 : 0),
+            NamedValue("configured_peers", UInt64(configuredPeers.count)),
+            NamedValue("candidate_disk", isCurrent(ownRow) ? 0 : 1),
             NamedValue("drained", drainedUntil == nil ? 0 : 1),
             NamedValue("leads_as_last_resort", configuration.leadsAsLastResort ? 1 : 0),
             NamedValue("connections", UInt64(links.count)),
@@ -78,7 +81,7 @@ extension Kernel {
             NamedValue("clock_jumps_total", counters.clockJumps),
             NamedValue("segment_max_entries", UInt64(clamping: configuration.segmentMaxEntries)),
             NamedValue("segment_max_bytes", UInt64(clamping: configuration.segmentMaxBytes)),
-        ] + hostValues + walStatus.values
+        ] + catalogueValues + hostValues + walStatus.values
     }
 
     /// How many connections that are in use show nobody's certificate.
@@ -108,7 +111,9 @@ extension Kernel {
 
     /// What is wrong with a server, or with other members of its cluster as far as it knows.
     private func note(on server: HostedServer) -> String {
-        server.failure?.description ?? knownDifference(of: server)?.description ?? ""
+        server.failure?.description ?? knownDifference(of: server)?.description ?? shortage(of: server).map {
+            "short: \($0)"
+        } ?? ""
     }
 
     private func state(of server: HostedServer) -> String {
@@ -136,6 +141,9 @@ extension Kernel {
             NamedValue("members", UInt64(server.core.configuration.members.count)),
             NamedValue("voters", UInt64(server.core.configuration.voters.count)),
             NamedValue("intended_voters", UInt64(server.core.configuration.intendedVoters)),
+            NamedValue("wanted_voters", UInt64(server.core.configuration.wantedVoters)),
+            NamedValue("managed", server.core.configuration.isManaged ? 1 : 0),
+            NamedValue("short", shortage(of: server) == nil ? 0 : 1),
             NamedValue("open_moves", server.hasOpenMove ? 1 : 0),
             NamedValue("format_level", UInt64(server.core.configuration.formatLevel.rawValue)),
             NamedValue("members_differ", knownDifference(of: server) == nil ? 0 : 1),
@@ -152,11 +160,6 @@ extension Kernel {
             NamedValue("commit_latency_nanoseconds", server.commitClock.latest),
         ]
     }
-}
-
-extension ClusterConfiguration {
-    /// How many voters there are once all learners are promoted and the open move has ended.
-    fileprivate var intendedVoters: Int { members.count { $0.role != .nonVoter && $0.uid != move?.new } }
 }
 
 /// Metrics of the node as a whole.

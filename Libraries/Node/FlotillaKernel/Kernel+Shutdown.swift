@@ -37,5 +37,6 @@ extension Kernel {
         for link in links.all { link.lastServer = nil }
         waitingWork = WaitingWork()
         inquiries = NameInquiries()
+        registrar = Registrar(incarnation: identity.incarnation, now: now)
     }
 }

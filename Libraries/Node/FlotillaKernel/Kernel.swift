@@ -41,7 +41,10 @@ import NIOCore
 /// - `Access`: who may send them
 /// - `Peers`: other nodes, and whether they are up
 /// - `Fleet`: the roster of all nodes, their marks and format levels
-/// - `Names`: which cluster has a name
+/// - `Names`, `Catalogue`: which cluster has a name, by the nodes and by the catalogue
+/// - `Unfounded`: the rules of a fleet that has no catalogue yet
+/// - `Healing`, `Leadership`: members and leaders that move by themselves
+/// - `Readiness`: whether this node does its part
 /// - `Servers`: the servers of this node, recovered, stopped or lost
 /// - `Clusters`, `Membership`: clusters that are created and deleted, and their members
 /// - `Consensus`: between a server's Raft core (`FlotillaConsensus`) and the rest of the node
@@ -71,6 +74,7 @@ public final class Kernel {
         public var failure: StorageError?
         /// Events for the log of the process.
         public var events: [KernelEvent] = []
+        package var healing: [HealingEvent] = []
     }
 
     /// A node to connect to.
@@ -183,6 +187,26 @@ public final class Kernel {
     /// Until when this node is passed over as a leader; `nil` unless it is drained.
     var drainedUntil: Instant?
     var inquiries = NameInquiries()
+    /// Until when clients are refused, because another disk is up under this node's name.
+    var shutOutUntil: Instant?
+    var messagesToSelf: [HealingMessage] = []
+
+    // MARK: The catalogue
+
+    var registrar: Registrar<CataloguePurpose>
+    /// The census that this node coordinates, and when it may begin the next.
+    var census: Census?
+    var nextCensus: Instant
+    var censusAnswer: CensusAnswer?
+
+    // MARK: Healing
+
+    var fleetWatch: FleetWatch
+    var reconciler = Reconciler()
+    var straySchedule = StraySchedule()
+    var readiness = Readiness()
+    /// Requests that wait until this node is ready, each with its store.
+    var readinessWaiters = WaitList<ClusterName?>()
 
     // MARK: Servers
 
@@ -312,6 +336,8 @@ public final class Kernel {
         walStatus.lastBatch = recovered.start.lastBatch
         self.configuration = configuration
         storagePolicies = StoragePolicies(configuration)
+        var registry = registry
+        registry.register(hidden: Catalogue.self)
         self.registry = registry
         approvals = ApprovalBook(recovered, isManual: configuration.machineUpgrade == .manual, registry)
         random = SplitMix64(seed: seed)
@@ -332,6 +358,10 @@ public final class Kernel {
         rosterBook = RosterBook(recovered.roster ?? Roster())
         configuredPeers = seeds.map(\.name).filter { $0 != identity.name }
         startedAt = now
+        registrar = Registrar(incarnation: identity.incarnation, now: now)
+        nextCensus = now
+        fleetWatch = FleetWatch(stableAfter: configuration.stableAfter, deadAfter: configuration.replaceAfter, now: now)
+        fleetWatch.cameUp(identity.id, at: now)
         recoverRoster(of: recovered)
         for seed in seeds where seed.name != identity.name {
             let peer = findOrAddPeer(named: seed.name, at: seed.address)
@@ -340,11 +370,12 @@ public final class Kernel {
         for server in recovered.lost { quarantine(server, because: server.damage?.description) }
         for server in recovered.servers { recover(server) }
         recoverDeletions(of: recovered)
-        counters.serversRecovered = UInt64(recovered.servers.count)
+        counters.serversRecovered = UInt64(recovered.servers.count { !$0.creation.clusterName.isCatalogue })
         logFilesClosed(recovered.closedFiles)
         // The node ended before it had removed their files.
         for uid in recovered.deletedDirectories { start(.removeServer(keeping: nil), of: uid, .removal) }
         saveApprovals()
+        updatePlanner()
     }
 
     // MARK: Leadership
@@ -357,6 +388,7 @@ public final class Kernel {
     /// Makes a server campaign, as a client's request does.
     package func triggerElection(of server: HostedServer) {
         if server.nameCheck?.mode != .private { setStartMode(.named, of: server) }
+        choose(server, for: server.core.term.next)
         step(server, .triggerElection)
     }
 

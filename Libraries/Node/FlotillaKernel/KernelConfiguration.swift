@@ -145,6 +145,16 @@ public struct KernelConfiguration: Sendable {
     /// How long after a node came back with an empty data directory its members are replaced, unless another node is
     /// empty too. `nil` to replace them only when an operator says so.
     public var rebuildAfter: Duration? = .seconds(600)
+    /// Whether leaders on this node add, move and remove the members of managed clusters, and spread leadership.
+    public var healsAutomatically = true
+    /// How long a majority of the nodes must not have heard of a node before managed clusters move their members away from it.
+    /// `nil` for never.
+    public var replaceAfter: Duration? = .seconds(1_800)
+    /// How long a node must have been well before members or leaders are moved to it. A new leader is left alone for as long,
+    /// and a new member may stall for as long.
+    package var stableAfter = Duration.seconds(60)
+    /// Whether the node coordinates a census. Tests turn that off to have a fleet as it is during an upgrade.
+    package var keepsCatalogue = true
     /// For how many days the data of deleted servers is kept, if there is room; 0 to remove it at once.
     public var discardedDays = 7
 

@@ -62,6 +62,9 @@ extension KernelConfiguration {
         guard redialDelay.lowerBound > .zero, redialDelay.lowerBound <= Self.day else {
             throw Self.refusal("redialDelay begins with \(redialDelay.lowerBound)", "more than 0 and at most a day")
         }
+        if let replaceAfter, replaceAfter < .zero || replaceAfter > Self.day * 365 {
+            throw Self.refusal("replaceAfter is \(replaceAfter)", "0 to 365 days, or nil for never")
+        }
         if let rebuildAfter, rebuildAfter < .zero || rebuildAfter > Self.day * 365 {
             throw Self.refusal("rebuildAfter is \(rebuildAfter)", "0 to 365 days, or nil for never")
         }

@@ -216,6 +216,9 @@ final class NodeRuntime {
         let events = kernel.output.events
         kernel.output.events = []
         for event in events { log(event) }
+        if !kernel.output.healing.isEmpty {
+            for event in exchange(&kernel.output.healing, with: []) { logger.info("\(event)") }
+        }
     }
 
     private func start(_ job: StorageJob) {

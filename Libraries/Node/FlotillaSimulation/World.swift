@@ -141,6 +141,9 @@ package final class World {
     /// - Returns: the first violation, if any.
     package func run() -> Violation? {
         defer { finish() }
+        if plan.options.heals {
+            return runHealing(plan.options.trials[0]) ? violation : late("stand the trial, \(failedStep)")
+        }
         begin()
         if plan.options.startsCalmly, !awaitStart() { return late("start") }
         work()

@@ -52,3 +52,24 @@ extension FleetRequest {
         }
     }
 }
+
+extension HealingRequest {
+    /// What it is about.
+    package var place: RequestPlace {
+        switch action {
+        case .awaitReadiness: .node
+        case .setIntent(let server, _): .server(server)
+        case .forgetCluster(let name, _), .forceShrink(let name, _): .cluster(name)
+        }
+    }
+
+    /// The type of request that needs the same right, and under which the log names a change.
+    package var counterpart: FrameType {
+        switch action {
+        case .awaitReadiness: .overview
+        case .setIntent: .changeMembers
+        case .forgetCluster: .deleteCluster
+        case .forceShrink: .controlServer
+        }
+    }
+}

@@ -25,7 +25,8 @@ package enum VariableReader: String, CaseIterable, Sendable {
                 "WAL_PREPARED_FILES", "WAL_MAX_FILES_BEHIND", "WAL_COMPUTE_CHECKSUMS", "WAL_SYNC_METHOD",
                 "WAL_WRITE_STRATEGY", "MEMORY_TABLE_MAX_BYTES", "COMMAND_MAX_BYTES", "SESSION_LEASE_SECONDS",
                 "ELECTION_TIMEOUT_MS",
-                "SESSIONS_PER_CLUSTER", "KEEP_DISCARDED_DAYS", "REBUILD_AFTER_SECONDS", "MACHINE_UPGRADE",
+                "SESSIONS_PER_CLUSTER", "KEEP_DISCARDED_DAYS", "REBUILD_AFTER_SECONDS", "AUTO_HEAL",
+                "REPLACE_AFTER_SECONDS", "MACHINE_UPGRADE",
                 "HALT_DIFFERING", "DISK_STALL_LIMIT_SECONDS", "DISK_HANG_LIMIT_SECONDS", "CLUSTER_SETTINGS",
                 "LOG_LEVEL", "LOG_FORMAT",
             ]
@@ -36,7 +37,8 @@ package enum VariableReader: String, CaseIterable, Sendable {
         case .exporter: Self.ofServices + ["TIMEOUT", "DETAILS", "DETAIL_LIMIT"]
         case .gateway:
             Self.ofServices + [
-                "CLUSTER", "STORE", "STORE_BY_CERTIFICATE", "ADVERTISE_CLIENT_URL", "NAME", "HOME", "ACCESS_FILE",
+                "CLUSTER", "STORE", "STORE_BY_CERTIFICATE", "NEVER_CREATE", "ADVERTISE_CLIENT_URL", "NAME", "HOME",
+                "ACCESS_FILE",
                 "PROGRESS_INTERVAL_SECONDS", "BUFFER_MAX_BYTES", "METRICS_LISTEN",
             ]
         case .storeNode: ["LISTEN", "NAME", "DATA_DIR", "CERTS_DIR", "ACCESS_FILE", "TLS", "STORE_ID"]

@@ -22,12 +22,12 @@ extension FlotillaClient {
     ///   - machine: the name under which the nodes know the state machine, if that is not its `registryName`.
     ///   - type: the type of the state machine.
     ///   - settings: the encoded configuration of a new cluster's state machine.
-    ///   - nodes: the names of the nodes that get a member of a new cluster. Without, it is three, or all where there are fewer.
-    ///     One node of the fleet may be silent then, but not two: they could have the cluster.
+    ///   - nodes: the names of the nodes that get a member of a new cluster. Without, the fleet manages it: it has three
+    ///     voters, or grows to three as nodes join.
     ///   - lease: as for `cluster(_:machine:of:lease:)`.
     ///   - timeout: bounds the whole call; `nil` for the client's own.
-    /// - Throws: `FlotillaError` with `invalidArgument` if the cluster exists with another machine; `unreachable` if too many
-    ///   nodes are silent; `busy` while the node of a `StoreService` has no store yet; otherwise as `startCluster`.
+    /// - Throws: `FlotillaError` with `invalidArgument` if the cluster exists with another machine; `unreachable` if it
+    ///   exists on silent or lost nodes, or may; `busy` while the node of a `StoreService` has no store yet; otherwise as `startCluster`.
     ///   `NameError` for a text that is no name.
     public func create<Machine: StateMachine>(
         _ name: String, machine: String? = nil, of type: Machine.Type = Machine.self,

@@ -204,8 +204,9 @@ public final class StoreService: Service {
         }
     }
 
-    /// Waits until the store has a leader, and the member of this node has its vote and applies entries, however long that
-    /// takes. So a rollout that waits for this on each host never takes a second vote away. The log says what is missing.
+    /// Waits until the store has a leader, and this node votes and has caught up in the store and in every other cluster that
+    /// counts on it, however long that takes. So a rollout that waits for this on each host never takes a second vote away. The
+    /// log says what is missing.
     ///
     /// Returns early if the service group shuts down gracefully. Otherwise a server that starts after this call, such as
     /// Hummingbird with `beforeServerStarts`, would keep the whole group from ending.
@@ -218,19 +219,14 @@ public final class StoreService: Service {
     }
 
     private func pollForLeader() async throws {
-        var target: AppliedEntry?
         var nextReport = ContinuousClock.now + .seconds(10)
         while true {
             // Throws once the node has ended.
             do { _ = try await node.address() } catch { throw refusal.withLock { $0 } ?? error }
-            let obstacle: String?
-            do { obstacle = try await client.obstacleToServing(id, at: founder.door, target: &target) } catch let error
-                as FlotillaError
-            {
-                // There is no leader yet, or no store.
+            let obstacle: String
+            do { return try await client.checkServing(id, at: founder.door) } catch let error as FlotillaError {
                 obstacle = error.message
             }
-            guard let obstacle else { return }
             if nextReport <= .now {
                 founder.logger.notice("store \(id) is not ready: \(obstacle)")
                 nextReport = .now + .seconds(60)

@@ -11,6 +11,9 @@ public struct MachineRegistry: Sendable {
     /// The machines that are known to be deterministic.
     private var proven: Set<String> = []
 
+    /// The machines that only the node itself uses.
+    private var hidden: Set<String> = []
+
     /// An empty registry.
     public init() {}
 
@@ -47,6 +50,12 @@ public struct MachineRegistry: Sendable {
         proven.insert(name)
     }
 
+    /// Registers a machine of the node itself, which `names` leaves out.
+    package mutating func register<Machine: StateMachine>(hidden type: Machine.Type) {
+        register(proven: type)
+        hidden.insert(Machine.registryName)
+    }
+
     /// Whether a machine is known to be deterministic.
     package func isProven(_ name: String) -> Bool { proven.contains(name) }
 
@@ -59,7 +68,7 @@ public struct MachineRegistry: Sendable {
     public func versions(of name: String) -> ClosedRange<MachineVersion>? { ranges[name] }
 
     /// The registered names in alphabetical order.
-    public var names: [String] { factories.keys.sorted() }
+    public var names: [String] { factories.keys.filter { !hidden.contains($0) }.sorted() }
 
     /// Makes a machine in its first state.
     ///

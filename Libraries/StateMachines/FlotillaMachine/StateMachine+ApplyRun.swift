@@ -27,6 +27,7 @@ extension StateMachine {
                     effects: &effects)
             case .noop:
                 try change(&version, to: machineVersion(inNoop: entries, at: body, header), header, &effects)
+                applyFloor(inNoop: entries, at: body, header, version: version)
                 finishEvent(&effects, &sessions)
                 replies?.appendNothing()
             case .down, .nodeUp, .nodeDown, .timeout:
@@ -131,6 +132,18 @@ extension StateMachine {
             return nil
         }
         return try apply(command, at: context, effects: &effects)
+    }
+
+    /// Passes on the floor that a noop may have behind its version.
+    @usableFromInline
+    mutating func applyFloor(inNoop entries: ByteBuffer, at body: Int, _ header: EntryHeader, version: MachineVersion) {
+        guard header.bodyLength >= 12, let floor: UInt64 = entries.getInteger(at: body + 4, endianness: .little) else {
+            return
+        }
+        let context = ApplyContext(
+            index: header.index, term: header.term, time: LeaderTime(nanosecondsSince1970: header.time),
+            machineVersion: version)
+        raiseNumbers(to: min(floor, Limits.entryTime / 1_000), at: context)
     }
 
     /// Changes the machine version, and tells the machine.

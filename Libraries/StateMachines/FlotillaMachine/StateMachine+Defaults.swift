@@ -29,6 +29,9 @@ extension StateMachine {
     @inlinable
     public mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) throws {}
     /// Does nothing.
+    public mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext) {}
+
+    /// Does nothing.
     public func entered(_ role: MachineRole, effects: inout Effects) {}
     /// Does nothing.
     public func tick(at time: LeaderTime, effects: inout Effects) {}

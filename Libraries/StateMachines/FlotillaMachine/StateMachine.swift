@@ -112,6 +112,14 @@ public protocol StateMachine: Sendable {
     /// - Throws: like `apply`.
     mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) throws
 
+    /// Raises counters whose values must never be used twice, such as order numbers, to at least `floor`. Called on every
+    /// member in the order of the log, after a shrink or a restore: the cluster may have given out numbers that this state
+    /// lacks. Does nothing by default.
+    ///
+    /// - Parameter floor: the time in microseconds since 1970. It is above any counter that grows by less than a million a
+    ///   second.
+    mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext)
+
     /// Reports that the server of this member has a new role. Called on every member, outside the log: the function
     /// can't change the state, only emit effects. After a start the roles are `recovered` and `follower`, reported as
     /// soon as the state is as recent as before. Does nothing by default.

@@ -19,15 +19,24 @@ package struct WebService: Service {
     ///   - name: the value of the `Server` header.
     ///   - security: who may see the pages; `nil` for everybody, over plain connections.
     ///   - onReady: called with the port once it serves.
-    ///   - addPages: adds everything but `/healthz`.
+    ///   - isReady: answers `/readyz`; `nil` if there is no such page.
+    ///   - addPages: adds all other pages.
     package init(
         at address: NodeAddress, name: String, security: WebSecurity?, logger: Logger,
-        onReady: @escaping @Sendable (Int) -> Void, addPages: (Router<BasicRequestContext>) -> Void
+        onReady: @escaping @Sendable (Int) -> Void, isReady: (@Sendable () async -> Bool)? = nil,
+        addPages: (Router<BasicRequestContext>) -> Void
     ) throws {
         self.address = address
         let router = Router()
         // The gate applies only to routes that are added after it. Health checks have no password.
         router.get("/healthz") { _, _ in Response.text("ok\n") }
+        if let isReady {
+            router.get("/readyz") { _, _ in
+                await isReady()
+                    ? Response.text("ok\n")
+                    : Response.text("not ready; the log says why\n", status: .serviceUnavailable)
+            }
+        }
         if let gate = security?.gate { router.add(middleware: gate) }
         addPages(router)
         // The framework's messages below the level of warnings are only noise here.

@@ -4,7 +4,8 @@ import FlotillaText
 enum UnusedClusterOption {
     /// The first words of the commands that concern all clusters, or take their cluster as an argument.
     private static let withoutCluster = [
-        ["cluster"], ["server"], ["member", "add"], ["member", "remove"], ["node"], ["upgrade"], ["rebalance"],
+        ["cluster"], ["server"], ["member", "add"], ["member", "move"], ["member", "remove"], ["node"], ["upgrade"],
+        ["rebalance"],
         ["overview"], ["store"],
     ]
 

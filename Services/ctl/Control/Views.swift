@@ -26,9 +26,18 @@ struct ClusterView: Encodable {
     var members: [String]
     /// `running`, `stopped`, `removed` or `lost`.
     var state: String
+    /// Missing if the cluster records no size.
+    var wanted_voters: Int?
+    var managed: Bool
+    /// What it waits for; missing unless it has too few voters.
+    var short: String?
 
-    init(_ cluster: ClusterPage.Cluster, _ presence: FlotillaClient.ClusterList.Presence) {
-        state = presence.rawValue
+    init(_ cluster: ClusterPage.Cluster, in list: FlotillaClient.ClusterList) {
+        state = list.presence(of: cluster.id).rawValue
+        let intent = list.servers[cluster.id]?.max { ($0.lastTerm, $0.lastIndex) < ($1.lastTerm, $1.lastIndex) }?.intent
+        wanted_voters = intent?.voters
+        managed = intent?.isManaged ?? false
+        short = list.shortage(of: cluster.id)
         id = cluster.id.description
         name = cluster.name.description
         machine = cluster.machine

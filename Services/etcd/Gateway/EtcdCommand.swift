@@ -30,6 +30,7 @@ package struct EtcdCommand: AsyncParsableCommand {
     var store: [String] = []
     @Flag(help: "Gives the client with the certificate client/NAME the cluster etcd-NAME, and no other.")
     var storeByCertificate = false
+    @Flag(help: "Serves only stores that exist, and never starts an empty one.") var neverCreate = false
     @Option(help: ArgumentHelp("The URL in the list of members. Needed with 0.0.0.0.", valueName: "url"))
     var advertiseClientUrl: String?
     @Option(help: "The name in the list of members (default: the URL).") var name: String?
@@ -45,7 +46,8 @@ package struct EtcdCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "Each store's limit for requests, watches and unsent answers (default 1 GiB).", valueName: "bytes"))
     var bufferMaxBytes: String?
-    @Option(help: "HOST:PORT for /metrics of all stores and /healthz (default: none).") var metricsListen: String?
+    @Option(help: "HOST:PORT for /metrics of all stores, /healthz and /readyz (default: none).") var metricsListen:
+        String?
     @Option(help: ArgumentHelp("The password for /metrics on that port; any user name will do.", valueName: "file"))
     var webPasswordFile: String?
     @Option(help: "trace, debug, info, notice, warning, error or critical (default info).") var logLevel: String?
@@ -89,6 +91,7 @@ package struct EtcdCommand: AsyncParsableCommand {
         let listens = readiness.addListener()
         return try WebService(
             at: address, name: "flotilla-etcd", security: security, logger: logger, onReady: { _ in listens([]) },
+            isReady: gateway.isReady,
             addPages: { router in
                 router.get("/metrics") { request, _ in Response.metrics(of: gateway.tenants.all, for: request) }
             })

@@ -19,6 +19,7 @@ final class Gateway: Service {
     private let logger: Logger
     private let onReady: @Sendable (_ urls: [String]) -> Void
     private let connections = Mutex<[ObjectIdentifier: any Channel]>([:])
+    private let hasReachedNode = Atomic(false)
     /// When the next refused connection may be logged, and how many were not.
     private let refusals = Mutex((next: NIODeadline.now(), unlogged: 0))
 
@@ -45,6 +46,23 @@ final class Gateway: Service {
         for tenant in tenants.all { tenant.endStreams() }
         await closeConnections()
         await tenants.closeAll()
+    }
+
+    /// Whether all stores with a port of their own have been served, and none is gone. If certificates choose the stores, it is
+    /// enough that a node has answered once.
+    func isReady() async -> Bool {
+        let stores = settings.ports.compactMap(\.cluster)
+        guard stores.isEmpty else { return Set(tenants.all.filter(\.isReady).map(\.name)).isSuperset(of: stores) }
+        if hasReachedNode.load(ordering: .relaxed) { return true }
+        var configuration = ClientConfiguration()
+        configuration.timeout = .seconds(1)
+        configuration.certsDirectory = settings.certsDirectory
+        do { try await FlotillaClient.connect(to: settings.endpoints, configuration: configuration).shutdown() } catch {
+            logger.warning("no node answers: \(error)")
+            return false
+        }
+        hasReachedNode.store(true, ordering: .relaxed)
+        return true
     }
 
     private func listen(on port: GatewaySettings.Port) async throws -> any Channel {

@@ -62,8 +62,11 @@ struct FleetCluster: Sendable {
     /// Whether something of it is not as it should be.
     var hasTrouble: Bool {
         leader == nil || servers.contains { $0.server.state == "halted" || $0.server.state == "lost" }
-            || servers.contains { $0.server["members_differ"] == 1 } || missingCount > 0
+            || servers.contains { $0.server["members_differ"] == 1 } || missingCount > 0 || shortage != nil
     }
+
+    /// What its leader says if it has too few voters.
+    var shortage: String? { servers.first { $0.server["short"] == 1 }?.server.note }
 }
 
 extension Fleet {

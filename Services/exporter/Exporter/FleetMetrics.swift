@@ -137,6 +137,9 @@ struct FleetMetrics {
         text.add(
             "flotilla_clusters_without_leader", .gauge, "Clusters of which no member knows a leader.", [],
             Double(clusters.count(where: \.lacksLeader)))
+        text.add(
+            "flotilla_clusters_short", .gauge, "Clusters with fewer voters than they should have.", [],
+            Double(clusters.count { $0.shortage != nil }))
         var lags: [String: UInt64] = [:]
         for cluster in clusters {
             for server in cluster.servers { lags[server.node] = max(lags[server.node] ?? 0, server.lag ?? 0) }

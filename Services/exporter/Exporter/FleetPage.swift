@@ -136,6 +136,7 @@ enum FleetPage {
             const unnamed = cluster.missingCount - cluster.missingNodes.length;
             if (unnamed > 0) members.append(make("span", unnamed + " missing", "member bad"));
             if (!cluster.leader) members.append(make("span", "no leader", "member bad"));
+            if (cluster.shortage) members.append(make("p", cluster.shortage, "problem"));
             const then = before && before.clusters.find(c => c.name === cluster.name && c.id === cluster.id);
             const name = make("td", cluster.name, cluster.hasTrouble ? "bad" : "");
             if (cluster.id) name.append(make("small", cluster.id, "id"));

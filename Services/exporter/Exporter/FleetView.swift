@@ -46,6 +46,8 @@ struct FleetView: Encodable {
         /// How many members no node shows, and their nodes as far as they are known.
         var missingCount: Int
         var missingNodes: [String]
+        /// What it waits for, if it has too few voters.
+        var shortage: String?
     }
 
     /// When the nodes were asked, in milliseconds since 1970.
@@ -101,6 +103,8 @@ extension FleetView.Node {
         var problems: [String] = []
         if overview["wal_disk_full"] == 1 { problems.append("disk full") }
         if overview["wal_limit_reached"] == 1 { problems.append("log limit reached") }
+        if overview["candidate_disk"] == 1 { problems.append("the fleet counts on another disk") }
+        if overview["catalogue_unreachable"] == 1 { problems.append("no leader of the catalogue of names") }
         let halted = overview.servers.count { $0.state == "halted" }
         if halted > 0 { problems.append("\(halted) halted") }
         if let lost = overview["lost_servers"], lost > 0 { problems.append("\(lost) damaged") }
@@ -134,7 +138,8 @@ extension FleetView.Cluster {
                 FleetView.Member(
                     node: member.node, state: member.server.state, lag: member.lag,
                     applied: member.server["applied_index"] ?? 0,
-                    note: member.server.note.isEmpty ? nil : member.server.note)
-            }, missingCount: cluster.missingCount, missingNodes: cluster.missingNodes)
+                    note: member.server.note.isEmpty || member.server.note == cluster.shortage
+                        ? nil : member.server.note)
+            }, missingCount: cluster.missingCount, missingNodes: cluster.missingNodes, shortage: cluster.shortage)
     }
 }

@@ -82,6 +82,10 @@ package struct NodeCommand: AsyncParsableCommand {
             "Seconds after which the members of a node with an empty data directory are replaced; 0 for never (default 600)."
     )
     var rebuildAfterSeconds: String?
+    @Option(help: "true or false: whether members and leaders move by themselves (default true).")
+    var autoHeal: String?
+    @Option(help: "Seconds after which managed clusters move away from a silent node; 0 for never (default 1800).")
+    var replaceAfterSeconds: String?
     @Option(help: "all, quorum or manual: when clusters run newer versions of their machines (default all).")
     var machineUpgrade: String?
     @Option(
@@ -119,7 +123,8 @@ package struct NodeCommand: AsyncParsableCommand {
             (.walWriteStrategy, walWriteStrategy), (.memoryTableMax, memoryTableMaxBytes),
             (.commandMax, commandMaxBytes), (.electionTimeout, electionTimeoutMs), (.sessionLease, sessionLeaseSeconds),
             (.sessionsPerCluster, sessionsPerCluster), (.keepDiscardedDays, keepDiscardedDays),
-            (.rebuildAfter, rebuildAfterSeconds), (.machineUpgrade, machineUpgrade),
+            (.rebuildAfter, rebuildAfterSeconds), (.autoHeal, autoHeal), (.replaceAfter, replaceAfterSeconds),
+            (.machineUpgrade, machineUpgrade),
             (.haltDiffering, haltDiffering),
             (.diskStallLimit, diskStallLimitSeconds),
             (.diskHangLimit, diskHangLimitSeconds),

@@ -82,6 +82,12 @@ struct NodeSettings {
         if let seconds = try layers.count(.rebuildAfter, atMost: 31_536_000) {
             node.kernel.rebuildAfter = seconds == 0 ? nil : .seconds(seconds)
         }
+        if let seconds = try layers.count(.replaceAfter, atMost: 31_536_000) {
+            node.kernel.replaceAfter = seconds == 0 ? nil : .seconds(seconds)
+        }
+        if let heals = try layers.choice(.autoHeal, [("true", true), ("false", false)]) {
+            node.kernel.healsAutomatically = heals
+        }
         if let isLast = try layers.choice(.lead, [("normal", false), ("last-resort", true)]) {
             node.kernel.leadsAsLastResort = isLast
         }

@@ -34,6 +34,8 @@ enum SettingKey: String, CaseIterable {
     case sessionsPerCluster = "sessions-per-cluster"
     case keepDiscardedDays = "keep-discarded-days"
     case rebuildAfter = "rebuild-after-seconds"
+    case autoHeal = "auto-heal"
+    case replaceAfter = "replace-after-seconds"
     case machineUpgrade = "machine-upgrade"
     case haltDiffering = "halt-differing"
     case diskStallLimit = "disk-stall-limit-seconds"

@@ -42,4 +42,22 @@ import Testing
         #expect(fleet[1].events.contains(.changeRequested(caller, .triggerElection, of: kv.creation.clusterName)))
         #expect("\(caller)" == "client/ops at 10.0.0.7:5")
     }
+
+    @Test(arguments: ["write *", "admin other"])
+    func `a resize, a forget and a forced shrink need the right to administer their cluster`(right: String) throws {
+        let (fleet, name) = (try KernelFleet(1), try ClusterName("c"))
+        try fleet.start("c", on: [1])
+        fleet[1].kernel.setAccess(
+            AccessRules(file: try AccessFile("client/app \(right)\nclient/ops admin c"), isEnforced: true))
+        let actions: [HealingRequest.Action] = [
+            .setIntent(try fleet.servingLeader().server.uid, Intent(voters: 1, isManaged: true)),
+            .forgetCluster(name, isForced: true), .forceShrink(name, nil),
+        ]
+        for action in actions {
+            fleet[1].events = []
+            #expect(fleet.ask(action, at: 1, as: try Speaker("client/app"))?.failure?.code == .forbidden)
+            #expect(fleet.ask(action, at: 1, as: try Speaker("client/ops"))?.failure?.code != .forbidden)
+            #expect(fleet[1].events.count { if case .changeRequested(_, _, name) = $0 { true } else { false } } == 1)
+        }
+    }
 }

@@ -38,4 +38,15 @@ import Testing
         let error = try #require(try refusal("c"))
         #expect(error.code == .unknownServer && error.message.contains("stopped"))
     }
+
+    @Test(arguments: [1, 2])
+    func `a server that sees a majority or a leader must be forced`(number: Int) throws {
+        let (fleet, name) = (try KernelFleet(3), try ClusterName("c"))
+        try fleet.start("c", on: [1, 2, 3])
+        #expect(
+            fleet.ask(.controlServer(name, .shrink, timeoutMilliseconds: 1_000), at: number)?.failure?.code == .refused)
+        #expect(fleet.ask(.forceShrink(name, nil), at: number) == .done)
+        #expect(fleet.run { fleet.voters() == [number] })
+        #expect(fleet.members()?.intent == Intent(voters: 3, isManaged: false))
+    }
 }

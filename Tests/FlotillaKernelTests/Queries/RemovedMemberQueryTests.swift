@@ -23,7 +23,7 @@ import Testing
         #expect(client.rejection(early)?.code == .notLeader)
         let late = client.query(removed.uid, .local, after: later)
         #expect(client.rejection(late)?.code == .notLeader)
-        // What it has is still there to be read.
-        #expect(client.number(client.query(removed.uid, .local)) == 0)
+        // What it has would get older for ever.
+        #expect(client.rejection(client.query(removed.uid, .local))?.code == .notLeader)
     }
 }

@@ -76,7 +76,11 @@ import Testing
         for node in others { node.hasPromptDisk = false }
         _ = fleet.client(of: fleet[old]).add(1, to: server.uid)
         setFull(true, old)
-        try #require(fleet.run { server.nodeHandover?.isUnderWay == false } && server.core.role == .leader)
+        try #require(
+            fleet.run {
+                !server.handover.isDue(.noRoom, in: server.core.term, at: fleet.now)
+                    && server.core.transferTarget == nil
+            } && server.core.role == .leader)
         for node in others {
             node.hasPromptDisk = true
             fleet.sync(node)

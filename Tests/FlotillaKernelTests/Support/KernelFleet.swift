@@ -45,6 +45,7 @@ final class KernelFleet {
         var settledDeletions: [ServerUID] = []
         /// The events of its kernel.
         var events: [KernelEvent] = []
+        var healing: [HealingEvent] = []
         /// Why its kernel wants the node to end; `nil` if it doesn't.
         var failure: StorageError?
         /// The types of all frames that it has sent to other nodes.
@@ -104,14 +105,21 @@ final class KernelFleet {
 
     /// Whether every node is started with the addresses of the others.
     private let knowsAll: Bool
+    /// The zones of the first nodes.
+    private let zones: [String]
 
+    /// - Parameter heals: whether the fleet gets a catalogue, and moves members and leaders by itself. Most tests count servers,
+    ///   records and jobs, and need their leaders to stay.
     init(
         _ count: Int, machines: MachineRegistry = .shipped, configuration: KernelConfiguration = .init(),
-        knowsAll: Bool = true
+        knowsAll: Bool = true, heals: Bool = false, zones: String = ""
     ) throws {
         self.machines = machines
         self.knowsAll = knowsAll
+        self.zones = zones.map(String.init)
         self.configuration = configuration
+        self.configuration.keepsCatalogue = heals
+        self.configuration.healsAutomatically = heals && configuration.healsAutomatically
         for number in 1...count {
             let name = try NodeName("n\(number)")
             let id = NodeID(high: 7, low: UInt64(number))
@@ -126,6 +134,10 @@ final class KernelFleet {
     func makeKernel(_ identity: Hello.Node, _ recovered: RecoveredNode, _ count: Int) throws -> Kernel {
         let seeds = try (1...(knowsAll ? count : 1)).filter { _ in knowsAll }.map { number in
             (name: try NodeName("n\(number)"), address: NodeAddress(host: "host", port: UInt16(number)))
+        }
+        var configuration = configuration
+        if (1..<zones.count + 1).contains(Int(identity.address.port)) {
+            configuration.zone = zones[Int(identity.address.port) - 1]
         }
         let kernel = Kernel(
             identity: identity, start: starts[identity.name] ?? (0, 0), configuration: configuration,
@@ -190,6 +202,7 @@ final class KernelFleet {
         let output = node.kernel.output
         node.kernel.output = Kernel.Output()
         node.events += output.events
+        node.healing += output.healing
         if let failure = output.failure { node.failure = failure }
         let wasNoted = take(output.jobs, of: node)
         node.calls += output.calls
@@ -340,9 +353,9 @@ final class KernelFleet {
     private func note(_ bytes: ByteBuffer, from node: Node) {
         var rest = bytes
         while let length: UInt32 = rest.getInteger(at: rest.readerIndex, endianness: .little),
-            let type = rest.getInteger(at: rest.readerIndex + 4, as: UInt8.self).flatMap(FrameType.init)
+            let type = rest.getInteger(at: rest.readerIndex + 4, as: UInt8.self)
         {
-            node.sentToPeers.append(type)
+            if let known = FrameType(rawValue: type) { node.sentToPeers.append(known) }
             rest.moveReaderIndex(forwardBy: Int(length) + 4)
         }
     }

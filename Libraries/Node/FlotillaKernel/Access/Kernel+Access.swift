@@ -127,6 +127,17 @@ extension Kernel {
         return grants.refusal(of: right, to: name)
     }
 
+    /// Why a client may not send a request; `nil` if it may.
+    func refusal(of request: HealingRequest, on link: Link) -> FlotillaError? {
+        guard case .clients(let right) = request.counterpart.admission else { return nil }
+        let name = cluster(of: request.place)
+        // A request to an unknown server gets another error, by which its client looks for the leader.
+        guard name != nil || request.place == .node, let reason = link.grants?.refusal(of: right, to: name),
+            isForbidden(reason, to: link)
+        else { return nil }
+        return FlotillaError(.forbidden, reason)
+    }
+
     /// A request to start a cluster, with an identity that no cluster of another name has.
     ///
     /// Rights are given by names, but nodes know clusters by their identities. Whoever may start only some clusters could

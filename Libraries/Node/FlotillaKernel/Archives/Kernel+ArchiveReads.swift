@@ -48,6 +48,7 @@ extension Kernel {
     }
 
     func announce(_ file: SnapshotFile, of server: HostedServer) {
+        guard !server.isCatalogue else { return }
         let name = SnapshotName(index: file.index, term: file.term)
         let number = snapshotNews.number
         snapshotNews.add(

@@ -22,6 +22,12 @@ extension Kernel {
         guard server.transferWaiters.isEmpty else {
             return respond(.error(FlotillaError(.transferring, "another transfer is on its way")), to: ticket)
         }
+        // A drain chooses no leader: it only wants this node to lead nothing.
+        if member.uid == server.uid {
+            choose(server, for: server.core.term)
+        } else if willingness != .drained {
+            send(.chosenLeader(member.uid, server.core.term.next), to: member.nodeID)
+        }
         server.transferWaiters.add(ticket, for: member.uid)
         step(server, .transferLeadership(to: member.uid, giveUpAt: ticket.deadline))
     }

@@ -57,7 +57,7 @@ extension Kernel {
             if let existing = stopped[request.cluster] {
                 throw FlotillaError(.clusterExists, "\(existing.creation.id) was stopped, and not started again")
             }
-            let start = ClusterStart(request: try plan(request), tickets: [ticket], deadline: ticket.deadline)
+            let start = ClusterStart(request: try plan(request, mode), tickets: [ticket], deadline: ticket.deadline)
             starts[request.cluster] = start
             begin(start, mode)
         } catch {
@@ -104,7 +104,9 @@ extension Kernel {
     }
 
     /// Makes the members' identities, and checks all that can be checked before other nodes are asked.
-    private func plan(_ request: ClientRequest.StartCluster) throws(FlotillaError) -> PeerMessage.StartServer {
+    private func plan(
+        _ request: ClientRequest.StartCluster, _ mode: ClientRequest.StartCluster.Mode
+    ) throws(FlotillaError) -> PeerMessage.StartServer {
         guard request.cluster != .none, !request.nodes.isEmpty, Set(request.nodes).count == request.nodes.count else {
             throw FlotillaError(.invalidArgument, "a cluster needs an identity and members on different nodes")
         }
@@ -131,9 +133,15 @@ extension Kernel {
                 uid: Self.uid(in: request.cluster, of: nodes.map(\.id), on: node.id), nodeID: node.id,
                 address: node.address)
         }
+        var initial = firstConfiguration(of: members)
+        if mode == .private {
+            initial.intent = nil
+        } else if mode == .chosen, initial.intent != nil {
+            initial.intent = request.intent ?? Intent(voters: members.count, isManaged: true)
+        }
         return PeerMessage.StartServer(
             cluster: request.cluster, name: request.name, machine: request.machine,
-            machineConfiguration: request.machineConfiguration, initial: firstConfiguration(of: members),
+            machineConfiguration: request.machineConfiguration, initial: initial,
             createdAt: .max)
     }
 
@@ -141,6 +149,7 @@ extension Kernel {
     func firstConfiguration(of members: [Member]) -> ClusterConfiguration {
         var configuration = ClusterConfiguration(members: members)
         configuration.formatLevel = commonLevel(of: members)
+        configuration.pin()
         return configuration
     }
 
@@ -165,7 +174,7 @@ extension Kernel {
     func findNode(_ name: NodeName, orStandIn: Bool = false) throws(FlotillaError) -> (NodeID, NodeAddress) {
         if name == identity.name { return (identity.id, identity.address) }
         let named = peers.filter { $0.name == name }
-        let known = named.filter { $0.id != nil && ($0.isUp || mark(of: $0.id) != .replaced) }
+        let known = named.filter { $0.id != nil && ($0.isUp && !isFounded || mark(of: $0.id) != .replaced) }
         let only = known.count == 1 ? known[0] : nil
         if let peer = currentNode(of: known) ?? only, let id = peer.id { return (id, peer.address) }
         // A guess could choose a node that no longer exists, and its member would never start.
@@ -274,6 +283,7 @@ extension Kernel {
         else { return }
         starts[server.creation.clusterID] = nil
         server.isStartUnanswered = false
+        register(server)
         var response = ClusterStarted(
             cluster: server.creation.clusterID, leader: leader,
             started: start.members.filter { start.started.contains($0.nodeID) }.map(\.id),

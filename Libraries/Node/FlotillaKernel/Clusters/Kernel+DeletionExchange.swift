@@ -133,6 +133,8 @@ extension Kernel {
     }
 
     private func reportRefusedEnd(of server: HostedServer, from peer: Peer) {
+        // The other node has released the name.
+        server.registeredEpoch = 0
         guard !server.hasRefusedEnd else { return }
         server.hasRefusedEnd = true
         output.events.append(.endRefused(server.creation.id, toldBy: peer.name))
@@ -158,7 +160,9 @@ extension Kernel {
         let progress = peers.filter { $0.id?.isStandIn == false }.map(\.deletions)
         let heard = progress.map(\.heard).min() ?? deletions.nextNumber
         let told = progress.map(\.next).min() ?? deletions.nextNumber
-        let dropped = deletions.advance(to: now, heard: heard, told: told) { cluster in
+        // A deletion stays until the catalogue has released its name.
+        let released = isFounded ? registrar.nextDeletion : .max
+        let dropped = deletions.advance(to: now, heard: min(heard, released), told: min(told, released)) { cluster in
             progress.contains { $0.isAwaited(for: cluster) }
         }
         if let dropped { noteDroppedEnd(dropped) }

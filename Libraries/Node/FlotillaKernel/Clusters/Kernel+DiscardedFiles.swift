@@ -7,7 +7,7 @@ import FlotillaWire
 extension Kernel {
     /// Holds what a deleted server has only in memory, until the job that removes its files saves both.
     func retainData(of server: HostedServer) {
-        guard configuration.discardedDays > 0, server.core.lastIndex > .zero else { return }
+        guard configuration.discardedDays > 0, server.core.lastIndex > .zero, !server.isCatalogue else { return }
         seal(server)
         let table = server.table
         let order = DiscardOrder(
@@ -20,7 +20,7 @@ extension Kernel {
 
     /// The same for a lost server, which has only its files.
     func retainData(of server: LostServer) {
-        guard configuration.discardedDays > 0, let creation = server.creation else { return }
+        guard configuration.discardedDays > 0, let creation = server.creation, !server.isCatalogue else { return }
         let order = DiscardOrder(
             creation: creation, last: nil, firstInMemory: LogIndex(Limits.position), entries: [],
             time: timeOfFleet().upperBound)

@@ -32,6 +32,8 @@ extension Kernel {
     /// The member here gives up too, unless a client waits for the start. If it has taken part in an election, the winner
     /// may count on it. Then it stays until the members that have given up leave no majority.
     func startWasGivenUp(_ cluster: ClusterID, by peer: Peer) {
+        // The coordinator of a failed census gives its catalogue up.
+        if let server = servers[cluster], server.isCatalogue, server !== catalogueServer { return delete(server) }
         guard let node = peer.id, let server = servers[cluster], mayBeGivenUp(server) else { return }
         server.nameCheck = server.nameCheck ?? NameCheck()
         server.nameCheck?.givenUp.insert(node)

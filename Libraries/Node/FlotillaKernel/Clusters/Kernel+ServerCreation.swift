@@ -12,6 +12,9 @@ extension Kernel {
     ///   machine.
     func createServer(_ request: PeerMessage.StartServer) throws(FlotillaError) -> HostedServer {
         let member = try memberHere(of: request)
+        guard !request.name.isCatalogue || request.cluster == rosterBook.standing.latest.catalogue else {
+            throw FlotillaError(.busy, "node \(identity.name) knows of another census")
+        }
         if let end = deletions.end(of: request.cluster) {
             // If a leader has a later term than the end, one member has gone on alone before it heard of that end. After a
             // shrink, terms say nothing: the end may be that of another survivor.
@@ -56,7 +59,8 @@ extension Kernel {
                 .unknownServer, "server \(member.uid) was deleted on node \(identity.name), or is lost there")
         }
         try check(member, of: request)
-        if let refusal = refusalOfMembers(on: identity.id, named: identity.name)
+        // A leaving node may have to coordinate a census.
+        if let refusal = (request.name.isCatalogue ? nil : refusalOfMembers(on: identity.id, named: identity.name))
             ?? refusal(ofLevel: request.initial.formatLevel, on: identity.id, named: identity.name)
         {
             throw refusal

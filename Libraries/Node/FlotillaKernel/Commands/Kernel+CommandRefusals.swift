@@ -54,7 +54,7 @@ extension Kernel {
     /// Whether another member may serve in place of a leader whose machine has failed: the cause is on this node, and
     /// not all others were asked in vain to lead.
     private func mayBeServedByOthers(_ server: HostedServer) -> Bool {
-        server.isFailureLocal && server.handoverAttempts?.isExhausted != true
+        server.isFailureLocal && !server.handover.isExhausted(.cannotServe)
             && server.core.configuration.voters.count > 1
     }
 

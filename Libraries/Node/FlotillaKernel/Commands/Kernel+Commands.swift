@@ -41,7 +41,7 @@ extension Kernel {
     /// The server with this identity. The one that the connection used last is found without a look-up.
     func server(_ uid: ServerUID, for link: Link) -> HostedServer? {
         if let last = link.lastServer, last.uid == uid, !last.isDeleted { return last }
-        link.lastServer = servers[uid]
+        link.lastServer = servers[uid].flatMap { $0.isCatalogue ? nil : $0 }
         return link.lastServer
     }
 

@@ -38,12 +38,9 @@ extension Kernel {
             failure: MachineFailure(index: server.applied.next, message: message), haltsBy: now + timeout + timeout)
         trackTimeouts(of: server)
         // With a handover, clients hardly notice that the leader halts.
-        let agreeing = server.core.peerOverview.filter { $0.isVoter && $0.isUp && majority.contains($0.uid) }
-        let successor = successor(among: agreeing, of: server)
-        guard server.core.role == .leader, let successor else { return haltDiffering(server) }
-        // Another transfer may be under way already, and is as good.
-        guard server.core.transferTarget == nil else { return }
-        step(server, .transferLeadership(to: successor, giveUpAt: now + timeout))
+        handOver(server, because: .differs) { $0.filter { majority.contains($0.uid) } }
+        // Another transfer may have been under way already, and is as good.
+        if server.core.transferTarget == nil { haltDiffering(server) }
     }
 
     private func mustHalt(_ server: HostedServer) -> Bool {

@@ -63,8 +63,8 @@ extension Kernel {
             guard let header else { return }
             guard buffer.readableBytes >= header.frameLength else {
                 // A long frame may take seconds to arrive.
-                if let peer = link.peer, let type = FrameType(rawValue: header.type) {
-                    noteSignOfLife(of: peer, type, on: link, isWhole: false)
+                if let peer = link.peer {
+                    noteSignOfLife(of: peer, FrameType(rawValue: header.type), on: link, isWhole: false)
                 }
                 return
             }
@@ -128,6 +128,9 @@ extension Kernel {
         link.features = hello.features
         switch hello.role {
         case .client where dialled == nil:
+            if let limit = shutOutUntil, now < limit {
+                return refuseConnection(link, refusal(ofCandidate: identity), sendsError: true)
+            }
             link.role = clientRole(of: link)
             welcome(link, .server(identity), correlation: header.correlation)
         case .peer(let node, .log, let start):
@@ -160,6 +163,9 @@ extension Kernel {
 
     func receiveFromClient(_ header: FrameHeader, _ body: ByteBuffer, on link: Link) throws(WireError) {
         guard let type = FrameType(rawValue: header.type) else {
+            if header.type == HealingRequest.frameType, let request = try HealingRequest.decode(body) {
+                return receive(request, correlation: header.correlation, on: link)
+            }
             counters.unknownFrames += 1
             let error = FlotillaError(.unsupported, "frames of type \(header.type) are not known here")
             return respond(.error(error), to: link, correlation: header.correlation)
@@ -190,7 +196,11 @@ extension Kernel {
     private func request(
         _ type: FrameType, _ header: FrameHeader, _ body: ByteBuffer, on link: Link
     ) throws(WireError) -> ClientRequest? {
-        if let request = try ClientRequest.decode(type, body: body) { return request }
+        if let request = try ClientRequest.decode(type, body: body) {
+            guard let refusal = refusalOfCatalogue(request.place) else { return request }
+            respond(.error(refusal), to: link, correlation: header.correlation)
+            return nil
+        }
         counters.unknownFrames += 1
         let error = FlotillaError(.unsupported, "a client may not send frames of type \(type)")
         respond(.error(error), to: link, correlation: header.correlation)
@@ -204,8 +214,14 @@ extension Kernel {
     ) throws(WireError) {
         peer.counters.framesReceived += 1
         guard let type = FrameType(rawValue: header.type) else {
-            counters.unknownFrames += 1
-            return
+            guard header.type == HealingMessage.frameType, let message = try HealingMessage.decode(body),
+                let id = peer.id
+            else {
+                counters.unknownFrames += 1
+                return
+            }
+            noteSignOfLife(of: peer, nil, on: link, isWhole: true)
+            return receive(message, from: id)
         }
         noteSignOfLife(of: peer, type, on: link, isWhole: true)
         if type.isConsensus {

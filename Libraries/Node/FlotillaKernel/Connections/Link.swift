@@ -40,6 +40,8 @@ public final class Link {
         var node: Hello.Node
         var start: Hello.Start
         var introduction: PeerMessage.Introduction
+        /// Whether this node had a fleet when it introduced itself.
+        var wasFounded: Bool
     }
 
     /// Identifies the connection.
@@ -47,6 +49,7 @@ public final class Link {
     var role: Role { didSet { isUnidentified = role.isUnidentified } }
     private(set) var isUnidentified: Bool
     var greeting: Greeting?
+    var heals: Bool { features & Hello.healingFeature != 0 }
     /// Who is at the other end, and at which address.
     let caller: Caller
     /// When the connection was opened.

@@ -40,6 +40,12 @@ extension Kernel {
         server.proposedVersion = version
         var body = ByteBuffer()
         body.writeLittle(version.rawValue)
+        // The first entry after a shrink has the floor for numbers that the lost members may have given out.
+        if server.core.formatLevel >= .healing, server.core.configurationIndex == index.previous,
+            Self.skipsTerms(server.core.logTerms, at: index.previous)
+        {
+            body.writeLittle(max(wallClock, server.logClock.time) / 1_000)
+        }
         append(.noop, body: body, at: index, for: server)
     }
 

@@ -67,7 +67,7 @@ extension Kernel {
         guard server.core.membershipRefusal == nil, server.core.configuration.formatLevel < .highest else { return }
         let level = commonLevel(of: server.core.configuration.members)
         guard level > server.core.configuration.formatLevel else { return }
-        // The leader has just shown that it may make a change.
+        // That is refused while a move is open.
         _ = try? change(.raiseLevel(level), by: server)
     }
 

@@ -20,7 +20,7 @@ extension Kernel {
         write(
             .roster(PeerMessage.RosterUpdate(roster: roster, willingness: willingness, introduction: introduction)),
             to: link)
-        link.greeting = Link.Greeting(node: node, start: start, introduction: introduction)
+        link.greeting = Link.Greeting(node: node, start: start, introduction: introduction, wasFounded: isFounded)
         if let refusal = refusal(ofForgotten: node) { refuseConnection(link, refusal, sendsError: false) }
     }
 
@@ -33,10 +33,17 @@ extension Kernel {
             let introduction = update.introduction, update.roster[greeting.node.id] != nil
         else { throw WireError(.malformed, "frame of type \(header.type) instead of the roster") }
         let node = greeting.node
-        let strangers = Strangers(
-            own: Strangers.Side(roster: roster, introduction: greeting.introduction),
-            other: Strangers.Side(roster: update.roster, introduction: introduction))
-        if let obstacle = strangers.obstacle {
+        let admission = NodeAdmission(
+            own: NodeAdmission.Side(node: identity, roster: roster, introduction: greeting.introduction),
+            other: NodeAdmission.Side(node: node, roster: update.roster, introduction: introduction))
+        switch admission.decision {
+        case .connect: break
+        // A forgotten node must learn so from the roster.
+        case .shutOut where update.roster[identity.id]?.mark == .forgotten: break
+        case .shutOut(let candidate):
+            if candidate.id == identity.id, !peers.contains(where: \.isUp) { shutOut() }
+            return refuseConnection(link, refusal(ofCandidate: candidate), sendsError: false)
+        case .differentFleets(let obstacle):
             dialled?.refusalOfStranger = obstacle
             let reason =
                 "nodes \(identity.name) at \(identity.address) and \(node.name) at \(node.address) belong to different "
@@ -50,10 +57,14 @@ extension Kernel {
         {
             return refuseConnection(link, refusal, sendsError: true)
         }
+        // The other node may be adopting another fleet at this moment. It introduces itself again once it has this one.
+        let isOtherFounded = !update.roster.fleets.isEmpty
+        if greeting.wasFounded, !isOtherFounded, link.heals { return }
         merge(update.roster)
         guard !isForgotten, mark(of: node.id) != .forgotten else {
             return refuseConnection(link, refusal(ofForgotten: node) ?? refusalWhenForgotten, sendsError: false)
         }
+        if isOtherFounded, !greeting.wasFounded { introduce(on: link, to: node, greeting.start, dialled: dialled) }
         finishHandshake(with: node, greeting.start, willingness: update.willingness, on: link, dialled: dialled)
     }
 
@@ -76,6 +87,9 @@ extension Kernel {
     func isInFleet(_ peer: Peer) -> Bool {
         peer.id != nil || !peer.isStranger && !wasMet(peer.name)
     }
+
+    /// Whether the node knows no other node, and has never had a server.
+    var isBlank: Bool { peers.isEmpty && !ownRow.isUsed }
 
     /// The nodes of the settings that no node of the fleet has ever met.
     var unmetPeers: [NodeName] { configuredPeers.filter { !wasMet($0) } }

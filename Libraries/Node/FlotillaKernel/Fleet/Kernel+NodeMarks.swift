@@ -32,8 +32,14 @@ extension Kernel {
         guard row.mark != .active else {
             return FlotillaError(.refused, "node \(row.name) is not leaving: its decommission was cancelled")
         }
-        let count = servers.runningCount + stopped.servers.count + lost.count
+        let count = servers.runningCount + stopped.servers.count + lost.values.count { !$0.isCatalogue }
         guard count == 0 else { return FlotillaError(.refused, "node \(row.name) still has servers: \(count)") }
+        if let server = catalogueServer, !server.core.isRemoved, server.core.configuration.isVoter(server.uid),
+            knownLeader(of: server) != nil,
+            peers.contains(where: { $0.isUp && $0.heals && self.mark(of: $0.id) == .active })
+        {
+            return FlotillaError(.busy, "node \(row.name) is still handing on its copy of the catalogue of names")
+        }
         // A power failure would bring back a server whose deletion is not on disk.
         guard disk.settled < disk.submitted || !output.records.isEmpty else { return nil }
         return FlotillaError(.busy, "node \(row.name) is still writing that its servers are deleted")

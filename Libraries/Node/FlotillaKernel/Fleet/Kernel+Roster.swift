@@ -1,3 +1,4 @@
+import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
@@ -21,6 +22,7 @@ extension Kernel {
         own.zone = configuration.zone
         own.isUsed = !recovered.servers.isEmpty || !recovered.lost.isEmpty || !recovered.tombstones.isEmpty
         own.level = recovered.formatLevel
+        own.versions = AnnouncedVersions(registry.names.map { ($0, registry.versions(of: $0)?.upperBound ?? 0) })
         own.offeredLevel = levelToOffer(recovered)
         _ = rosterBook.merge(own)
         for peer in recovered.peers where peer.nodeID != identity.id {
@@ -47,8 +49,8 @@ extension Kernel {
         switch (changed.mark, changed.id == identity.id) {
         case (.forgotten, true): stopServing()
         case (.forgotten, false): forget(changed)
-        // The disk is here, whatever was said.
-        case (.replaced, true): setMark(.active, of: changed)
+        // Nodes of release 0.3 expect a disk that returns to clear its mark.
+        case (.replaced, true) where !isFounded: setMark(.active, of: changed)
         default: break
         }
     }
@@ -87,19 +89,38 @@ extension Kernel {
 
     /// Takes rows from another node.
     func receive(_ update: PeerMessage.RosterUpdate, from peer: Peer) {
+        // Two empty nodes may have connected, and then adopted different fleets.
+        if let fleet = peer.id.flatMap({ update.roster[$0]?.facts.fleet }), isFounded,
+            !rosterBook.standing.fleets.contains(fleet)
+        {
+            if let link = peer.link { drop(link, of: peer, reason: "it has joined another fleet") }
+            return
+        }
         peer.willingness = update.willingness
         merge(update.roster)
     }
 
-    /// Merges another node's rows. Of this node's own row only the mark counts.
+    /// Merges another node's rows. Of this node's own row only the mark counts, and what a crash has kept it from saving.
     func merge(_ other: Roster) {
+        if let fleet = other[identity.id]?.facts.fleet ?? other.fleets.min() {
+            if !isFounded, ownRow.facts.promised == .zero { readiness.block("it has just joined a fleet") }
+            adopt(fleet)
+        }
         if let told = other[identity.id] {
+            updateOwnRow { $0.facts.merge(told.facts) }
             updateOwnRow { ($0.mark, $0.markCount) = (told.mark, told.markCount) }
         }
         // The marks of a node that has just said this may be those of another history.
         guard !isForgotten else { return }
         for row in other.nodes where row.id != identity.id { updateRoster(with: row) }
         rosterBook.approve(other.approvedLevel)
+    }
+
+    /// Takes the identity of a fleet, unless this node has one. It is saved together with that fleet's rows.
+    func adopt(_ fleet: FleetID) {
+        guard !isFounded else { return }
+        updateOwnRow { $0.facts.fleet = fleet }
+        output.healing.append(.fleetAdopted(fleet))
     }
 
     /// Sends rows to a node that keeps a roster.
@@ -110,9 +131,13 @@ extension Kernel {
 
     /// Ends a turn in which the roster has changed: tells the other nodes, and saves it.
     func publishRoster() {
+        raiseGenerationIfDue()
         guard let news = rosterBook.takeNews() else { return }
         for peer in peers { send(news, to: peer) }
         noteEmptySuccessors()
+        dropCandidates()
+        updatePlanner()
+        updateReport()
         saveRoster()
         retryWaitingStarts()
     }
@@ -129,6 +154,7 @@ extension Kernel {
     func rosterSaved(_ result: Result<StorageOutcome.Value, StorageError>) {
         rosterBook.saveEnded((try? result.get()) != nil)
         rosterJobEnded(result)
+        answerCensus()
     }
 
     /// Answers the requests that a job has satisfied or failed, and starts the next job.

@@ -12,6 +12,7 @@ struct RosterBook {
     }
 
     private(set) var roster: Roster
+    private(set) var standing: FleetStanding
     /// Counts the changes.
     private(set) var version: UInt64 = 1
     private var savedVersion: UInt64 = 0
@@ -27,6 +28,7 @@ struct RosterBook {
 
     init(_ roster: Roster) {
         self.roster = roster
+        standing = FleetStanding(roster)
         news = Roster()
     }
 
@@ -38,6 +40,7 @@ struct RosterBook {
     /// - Returns: the row if that has changed it.
     mutating func merge(_ node: Roster.Node) -> Roster.Node? {
         guard let changed = roster.merge(node) else { return nil }
+        standing = FleetStanding(roster)
         version += 1
         announce()
         news?.merge(changed)

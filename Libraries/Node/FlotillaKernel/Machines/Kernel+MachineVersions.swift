@@ -43,14 +43,20 @@ extension Kernel {
         }
         if configuration.machineUpgrade != .quorum {
             for member in server.core.configuration.members where member.uid != server.uid {
-                // A node that has said nothing since this one was started may have old code. One that is down may come
-                // back with old code.
-                guard let peer = peersByID[member.nodeID], peer.isUp, let highest = peer.machines[name]?.upperBound
-                else { return least }
+                guard let highest = highestVersion(on: member.nodeID, for: server) else { return least }
                 version = min(version, highest)
             }
         }
         return max(version, least)
+    }
+
+    /// A node that is down may come back with old code, so a running cluster waits for it. A new log goes by what the node has
+    /// last announced: otherwise it would begin with a version that the fleet has long left behind.
+    private func highestVersion(on node: NodeID, for server: HostedServer) -> MachineVersion? {
+        let name = server.creation.machine
+        if let peer = peersByID[node], peer.isUp, let versions = peer.machines[name] { return versions.upperBound }
+        return server.core.lastIndex <= LogIndex(1) && server.core.formatLevel >= .healing
+            ? roster[node]?.versions[name] : nil
     }
 
     /// Has the cluster run a higher version as soon as it may, so that a rolling upgrade needs no election at its end.

@@ -61,7 +61,11 @@ extension Kernel {
         approvals.awaitsRunningVersions = servers.contains { server in
             server.failure == nil && (!server.hasMachine || server.applied < server.restart.applied)
         }
-        if approvals.take(servers.map { Approval(machine: $0.creation.machine, version: $0.machineVersion) }) {
+        if approvals.take(
+            servers.filter { !$0.isCatalogue }.map {
+                Approval(machine: $0.creation.machine, version: $0.machineVersion)
+            })
+        {
             approvalsChanged()
         }
     }

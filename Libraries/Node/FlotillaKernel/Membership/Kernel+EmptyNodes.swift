@@ -10,7 +10,7 @@ struct EmptyNode {
     let new: Peer
 
     /// How many clusters with a member on this node miss their member there.
-    var missingMembers: Int { old.allSharedServers.count }
+    var missingMembers: Int { old.allSharedServers.count { !$0.isCatalogue } }
 }
 
 /// Nodes that came back with an empty data directory.
@@ -31,7 +31,7 @@ extension Kernel {
         // People mount disks one after the other, so the time starts again until only one node is empty.
         if names.count > 1 { for peer in missed { peer.missedSince = now } }
         for node in found where isGone(node, amongEmpty: names) {
-            if let row = node.old.id.flatMap({ roster[$0] }) { setMark(.replaced, of: row) }
+            if let row = node.old.id.flatMap({ roster[$0] }), let new = diskUp(of: row.name) { replace([row], by: new) }
         }
         for peer in peers { peer.isToBeReached = false }
         let replaced = found.filter { $0.old.hasServers && mark(of: $0.old.id) == .replaced }
@@ -45,16 +45,6 @@ extension Kernel {
         peers.filter { !$0.isUp && $0.id != nil && ($0.hasServers || mark(of: $0.id).mayHaveServers) }.compactMap {
             old in
             peers.first { $0 !== old && $0.name == old.name && $0.isUp }.map { EmptyNode(old: old, new: $0) }
-        }
-    }
-
-    /// Notes the nodes whose name another one has that has never had a server. Only that is a node which came back empty: a
-    /// used namesake may be of another fleet.
-    func noteEmptySuccessors() {
-        let unused = Dictionary(
-            grouping: roster.nodes.filter { !$0.isUsed && $0.zone != nil && $0.mark == .active }, by: \.name)
-        for peer in peers where !peer.isUp && unused[peer.name]?.contains(where: { $0.id != peer.id }) == true {
-            peer.hasEmptySuccessor = true
         }
     }
 
@@ -74,7 +64,7 @@ extension Kernel {
         let all = own.isEmpty ? [] : reported
         if all != loggedEmptyNodes {
             loggedEmptyNodes = all
-            let missing = missed.reduce(0) { $0 + $1.allSharedServers.count }
+            let missing = missed.reduce(0) { $0 + $1.allSharedServers.count { !$0.isCatalogue } }
             output.events.append(.nodesAreEmpty(all, members: missing, patience: configuration.rebuildAfter))
         }
         return reported
@@ -94,7 +84,7 @@ extension Kernel {
     private func isGone(_ node: EmptyNode, amongEmpty names: [NodeName]) -> Bool {
         // The old identity is the unused one if a node has run without its disk for a while, and has that disk again.
         let isUnused = node.old.id.flatMap { roster[$0] }.map { !$0.isUsed && $0.zone != nil } ?? false
-        guard mark(of: node.old.id).mayHaveServers, node.old.hasEmptySuccessor || isUnused,
+        guard mark(of: node.old.id).mayHaveServers, isFounded || node.old.hasEmptySuccessor || isUnused,
             let since = node.old.missedSince,
             let patience = configuration.rebuildAfter, now >= since + patience
         else { return false }
@@ -117,7 +107,7 @@ extension Kernel {
             let old = server.core.configuration.members.first(where: { $0.nodeID == node.old.id })
         else { return }
         // The node would refuse the new member, and the old one would have lost its vote for nothing.
-        guard node.new.machines[server.creation.machine] != nil else {
+        guard server.isCatalogue || node.new.machines[server.creation.machine] != nil else {
             return logRefusal(of: server, on: node.new, reason: "it has no machine named \(server.creation.machine)")
         }
         guard let new = replaceMember(old, of: server, on: node.new) else { return }
@@ -141,13 +131,23 @@ extension Kernel {
             guard row.name == name, row.id != identity.id, peersByID[row.id]?.isUp != true else { return false }
             return row.mark.mayHaveServers || row.mark == .replaced && !row.id.isStandIn
         }
-        if isUp(name), !old.isEmpty {
-            for row in old { setMark(.replaced, of: row) }
+        if let new = diskUp(of: name), !old.isEmpty || new.mark == .replaced {
+            replace(old, by: new)
             return .done
         }
         return .error(
             FlotillaError(
                 .invalidArgument,
                 "no member is missing on node \(name): it is down, or has not come back with an empty data directory"))
+    }
+
+    private func diskUp(of name: NodeName) -> Roster.Node? {
+        roster.nodes.first { $0.name == name && fleetWatch.isUp($0.id) }
+    }
+
+    /// Writes disks off. The one that takes their place may have been written off before.
+    private func replace(_ old: [Roster.Node], by new: Roster.Node) {
+        for row in old { setMark(.replaced, of: row) }
+        if new.mark == .replaced { setMark(.active, of: new) }
     }
 }

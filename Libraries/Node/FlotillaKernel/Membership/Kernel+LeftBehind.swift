@@ -26,7 +26,7 @@ extension Kernel {
             if !others.contains(member.uid) { others.append(member.uid) }
         }
         let haveMost = possible.contains { before in
-            2 * before.voters.count { alone.member($0.uid) == nil } > before.voters.count
+            before.hasMajority { alone.member($0) == nil }
         }
         guard let survivor = alone.members.first, alone.members.count == 1, others.count > 1 || haveMost else {
             return []

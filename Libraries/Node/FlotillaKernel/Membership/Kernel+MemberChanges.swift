@@ -179,7 +179,6 @@ extension Kernel {
     }
 
     private func isMinority(_ members: [Member], of server: HostedServer, besides voter: Member) -> Bool {
-        let count = server.core.configuration.voters.count { $0.uid != voter.uid }
-        return 2 * (count - members.count) > count
+        server.core.configuration.removing(voter.uid).hasMajority { !members.map(\.uid).contains($0) }
     }
 }

@@ -49,8 +49,10 @@ extension Kernel {
         }
     }
 
-    private func addMember(
-        on node: NodeName, role: MemberRole, by leader: HostedServer
+    /// - Parameter amend: changes the intent. By default the cluster is pinned, since somebody has chosen a node.
+    func addMember(
+        on node: NodeName, role: MemberRole, by leader: HostedServer,
+        amend: (inout ClusterConfiguration) -> Void = { $0.pin() }
     ) throws(FlotillaError) -> (server: ServerUID, index: LogIndex) {
         try checkPermission(leader)
         let (nodeID, address) = try findNode(node)
@@ -61,6 +63,10 @@ extension Kernel {
         guard role != .voter || nodeID == identity.id || peersByID[nodeID]?.isUp == true else {
             throw FlotillaError(.unreachable, "node \(node) is not connected, so no voter is added there")
         }
+        // The fleet may have added this learner already. In a pinned cluster it waits for no second one.
+        if let known, known.isPromotable, role != .nonVoter, leader.core.configuration.isManaged {
+            return (known.uid, try change(nil, by: leader, amend: amend))
+        }
         // A vote counts at once, whether the member runs or not. So a new voter gets its vote only when it has the log:
         // otherwise one that its node refuses, or that lags, could cost the cluster its majority.
         if role == .voter, let known, case .promotable = known.role {
@@ -70,7 +76,7 @@ extension Kernel {
         let first: MemberRole = role == .voter && known?.isVoter != true ? .promotable(target: .zero) : role
         let member = Member(
             id: id, uid: known?.uid ?? .random(using: &random), nodeID: nodeID, address: address, role: first)
-        let index = try change(.add(member), by: leader)
+        let index = try change(.add(member), by: leader, amend: amend)
         // The request must reach the node before the first entries do.
         if known == nil, let peer = peersByID[nodeID], peer.isUp { invite(member.uid, of: leader, on: peer) }
         return (member.uid, index)
@@ -113,7 +119,7 @@ extension Kernel {
             throw FlotillaError(.unknownMember, "\(leader.creation.clusterName) has no member \(id)")
         }
         if member.isVoter { try checkMajority(of: leader, without: member) }
-        return (member.uid, try change(.remove(member.uid), by: leader))
+        return (member.uid, try change(.remove(member.uid), by: leader) { $0.pin() })
     }
 
     /// Throws if no majority of the remaining voters is up without a member. The change would be in force at once. It
@@ -124,9 +130,9 @@ extension Kernel {
 
     /// Why a voter must keep its vote for now; `nil` if a majority of the other voters is up.
     func missingMajority(of leader: HostedServer, without member: Member) -> FlotillaError? {
-        let voters = leader.core.configuration.voters.filter { $0.uid != member.uid }
-        let down = voters.filter { $0.uid != leader.uid && !leader.core.isUp($0.uid) }
-        guard !voters.isEmpty, 2 * (voters.count - down.count) <= voters.count else { return nil }
+        let rest = leader.core.configuration.removing(member.uid)
+        let down = rest.voters.filter { $0.uid != leader.uid && !leader.core.isUp($0.uid) }
+        guard rest.seats > 0, !rest.hasMajority(where: { !down.map(\.uid).contains($0) }) else { return nil }
         return noMajority(of: leader, without: member, silent: down)
     }
 
@@ -137,6 +143,17 @@ extension Kernel {
             .clusterChangeNotPermitted,
             "without the vote of \(member.id) no majority of \(leader.creation.clusterName) would be up: \(names) "
                 + "can't be reached, or writes nothing, and must be well or removed first")
+    }
+
+    /// Why a client must force a shrink to this server. The client may reach fewer nodes than the server does.
+    func refusalToShrink(to server: HostedServer) -> FlotillaError? {
+        guard server.failure == nil, server.core.endIndex == nil, !server.core.isRemoved,
+            server.core.configuration.voters.contains(where: { $0.uid != server.uid })
+        else { return nil }
+        let leader = server.core.role == .leader ? nil : knownLeader(of: server)
+        guard leader != nil || server.core.seesMajority else { return nil }
+        let sign = leader.map { "follows the leader \($0)" } ?? "is connected to a majority"
+        return FlotillaError(.refused, "nothing was done: \(server.creation.id) \(sign). To shrink anyway, add --force")
     }
 
     /// Makes this node's server the only member of its cluster, for when the majority is lost for good. Entries that
@@ -228,9 +245,11 @@ extension Kernel {
     /// Appends a new configuration to a leader's log.
     ///
     /// - Returns: its index.
-    func change(_ change: MembershipChange, by server: HostedServer) throws(FlotillaError) -> LogIndex {
+    func change(
+        _ change: MembershipChange?, by server: HostedServer, amend: (inout ClusterConfiguration) -> Void = { _ in }
+    ) throws(FlotillaError) -> LogIndex {
         var actions = takeScratch()
-        let result = server.core.changeMembership(change, now: now, actions: &actions)
+        let result = server.core.changeMembership(change, now: now, actions: &actions, amend: amend)
         perform(&actions, for: server)
         markDirty(server)
         switch result {

@@ -11,14 +11,14 @@ struct MoveProgress {
     let target: LogIndex
     /// When the new member has last said that it has, and applies entries.
     var workedAt: Instant?
-    /// Whether the leader, which is the old member, has asked another one to lead.
-    var hasTriedHandover = false
+    /// Whether it has last said that it applies nothing.
+    var isHalted = false
 }
 
 /// Moves of members to other nodes. The configuration says which member replaces which, so any leader finishes a move, one
 /// committed change at a time:
 ///
-/// 1. It promotes the new member once that has applied the log.
+/// 1. It promotes the new member once that has applied the log. From format level 2 on, the two then share one seat.
 /// 2. It removes the old member once the new one and a majority of the remaining voters have written a probe.
 ///
 /// The cluster never has fewer members than its size.
@@ -70,15 +70,15 @@ extension Kernel {
             return endMove(of: server, removing: new, because: "node \(new.id.node) is \(mark(of: new.nodeID))")
         }
         guard isWorking(new, of: move, in: server) else { return }
-        if case .promotable = new.role {
+        // The successor of a learner that waits for a second one goes on waiting.
+        if new.isPromotable, old.isVoter || !server.core.configuration.promotesInPairs {
             var voter = new
             voter.role = .voter
             // An error means that the leader may not change the members at the moment.
             if server.core.hasReachedTarget(new) { _ = try? change(.add(voter), by: server) }
-        } else if old.uid == server.uid, server.moveProgress?.hasTriedHandover == false {
+        } else if old.uid == server.uid, handOver(server, because: .moving) {
             // A leader that removes itself refuses commands until that is committed, and can't choose its successor.
-            server.moveProgress?.hasTriedHandover = true
-            handOver(server, preferring: new.uid)
+            return
         } else if mayRemove(old, from: server, for: new.uid), (try? change(.remove(old.uid), by: server)) != nil {
             // After a refused removal the move stays open, and nothing is reported.
             output.events.append(.memberMoved(old.id, to: new.id.node))
@@ -100,17 +100,6 @@ extension Kernel {
         guard new.uid != server.uid else { return !server.cannotServe && server.applied >= progress.target }
         askForProgress(of: new.uid, server)
         return progress.workedAt.map { now < $0 + Self.reportLifetime } ?? false
-    }
-
-    private func handOver(_ server: HostedServer, preferring member: ServerUID) {
-        let others = server.core.peerOverview.filter { $0.isVoter && $0.isUp }
-        guard let best = successor(among: others, of: server) else { return }
-        let isAsGood =
-            others.contains { $0.uid == member }
-            && willingness(of: member, in: server) <= willingness(of: best, in: server)
-        step(
-            server,
-            .transferLeadership(to: isAsGood ? member : best, giveUpAt: now + configuration.raft.electionTimeout))
     }
 
     // MARK: Progress of members
@@ -140,7 +129,12 @@ extension Kernel {
         }
         if let progress = server.moveProgress, progress.move.new == member.uid {
             server.moveProgress?.workedAt = report.applied ?? .zero >= progress.target ? now : nil
+            server.moveProgress?.isHalted = report.applied == nil
         }
-        if report.applied != nil, report.canLead { handOverAsLastResort(server, to: member.uid) }
+        guard report.applied != nil, report.canLead, server.core.membershipRefusal == nil,
+            server.core.peerOverview.contains(where: { $0.uid == member.uid && $0.state == .pipeline })
+        else { return }
+        handOverIfUnwilling(server, to: member)
+        handOverForBalance(server, to: member)
     }
 }

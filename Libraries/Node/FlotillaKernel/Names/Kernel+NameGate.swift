@@ -16,11 +16,26 @@ struct NameCheck {
     var givenUp: Set<NodeID> = []
 }
 
+/// One try of a server to pass the gate.
+struct GateAttempt {
+    let server: HostedServer
+    let number: UInt64
+    /// The members that have granted its pre-vote.
+    let electorate: [ServerUID]
+
+    /// The server's check, if it still waits for this attempt.
+    var check: NameCheck? {
+        !server.isDeleted && server.nameCheck?.attempt == number && server.core.lastIndex == .zero
+            ? server.nameCheck : nil
+    }
+}
+
 /// One name is one cluster: no cluster elects its first leader while a node that answers holds its name for another.
 ///
 /// A server with an empty log asks all nodes between pre-vote and vote, in each campaign. Only those that have granted the
 /// pre-vote may elect it. So a majority of the cluster holds the name from before the question until it has a leader, and
-/// of two rivals at least one sees the other.
+/// of two rivals at least one sees the other. If no node holds the name, the server claims it in the catalogue, which also
+/// knows the clusters of silent nodes.
 extension Kernel {
     /// How long a server waits before it asks again.
     private static let pause = Duration.milliseconds(100)
@@ -35,6 +50,11 @@ extension Kernel {
             return
         }
         guard server.core.isAtGate else { return }
+        guard !server.isCatalogue else {
+            // Only the coordinator of its census has the names that it begins with.
+            if census?.ballot.catalogue == server.clusterID { passGate(server, electorate: nil) }
+            return
+        }
         let check = server.nameCheck ?? NameCheck()
         if check.mode == .private {
             for peer in peers { suspectNamesake(of: server.creation.clusterName, on: peer) }
@@ -48,7 +68,7 @@ extension Kernel {
         askAllNodes(
             PeerMessage.NameQuestion(
                 name: server.creation.clusterName, cluster: server.creation.clusterID, isElecting: true),
-            for: .gate(server, attempt: attempt, electorate: server.core.preVoters))
+            for: .gate(GateAttempt(server: server, number: attempt, electorate: server.core.preVoters)))
     }
 
     /// Sets what must be known about the name of a cluster that has had no leader yet.
@@ -60,23 +80,42 @@ extension Kernel {
     }
 
     /// All nodes have answered, or are silent.
-    func decideGate(
-        of server: HostedServer, attempt: UInt64, electorate: [ServerUID], rivals: [ServerSummary],
-        silent: [Roster.Node]
-    ) {
-        guard !server.isDeleted, let check = server.nameCheck, check.attempt == attempt, server.core.lastIndex == .zero
-        else { return }
-        server.nameCheck?.attempt = nil
+    func decideGate(_ attempt: GateAttempt, rivals: [ServerSummary], silent: [Roster.Node]) {
+        guard let check = attempt.check else { return }
+        let (server, name) = (attempt.server, attempt.server.creation.clusterName)
         if let winner = rivals.first(where: { beats($0, server) }) { return giveUp(server, nameIsHeld(by: winner)) }
-        let size = server.creation.initial.members.count
-        let unknown =
-            check.mode == .chosen ? obstacle(toChosen: server.creation.clusterName, size: size, silent: silent) : nil
-        let obstacle = rivals.first.map(nameIsHeld) ?? unknown.map { FlotillaError(.clusterNotFormed, $0) }
-        server.nameCheck?.obstacle = obstacle
-        guard let obstacle else {
-            starts[server.creation.clusterID]?.silent = Set(silent.map(\.name) + unmetPeers).sorted()
-            return passGate(server, electorate: electorate)
+        if let rival = rivals.first { return end(attempt, obstacle: nameIsHeld(by: rival)) }
+        starts[server.clusterID]?.silent = Set(silent.map(\.name) + unmetPeers).sorted()
+        guard !isFounded else {
+            let claim = Registration(name: name, cluster: server.clusterID, claimant: identity.id)
+            let patience = check.mode == .chosen ? configuration.readPatience : cataloguePatience
+            return askCatalogue(about: name, after: .claim(claim), for: .claim(attempt), patience: patience)
         }
+        let size = server.creation.initial.members.count
+        let unknown = check.mode == .chosen ? obstacle(toChosen: name, size: size, silent: silent) : nil
+        end(attempt, obstacle: unknown.map { FlotillaError(.clusterNotFormed, $0) })
+    }
+
+    /// - Parameter registered: the clusters that have the name after the claim; `nil` if the catalogue has not answered.
+    func decideClaim(_ attempt: GateAttempt, registered: [ClusterID]?) {
+        guard let check = attempt.check else { return }
+        let (server, name) = (attempt.server, attempt.server.creation.clusterName)
+        guard let registered else {
+            // A start on named nodes goes ahead, and its leader registers it later.
+            return end(
+                attempt, obstacle: check.mode == .chosen ? FlotillaError(.clusterNotFormed, doubt(about: name)) : nil)
+        }
+        guard registered == [server.clusterID] else { return end(attempt, obstacle: nameIsRegistered(name)) }
+        server.registeredEpoch = registrar.epoch
+        end(attempt, obstacle: nil)
+    }
+
+    private func end(_ attempt: GateAttempt, obstacle: FlotillaError?) {
+        guard let check = attempt.check else { return }
+        let server = attempt.server
+        server.nameCheck?.attempt = nil
+        server.nameCheck?.obstacle = obstacle
+        guard let obstacle else { return passGate(server, electorate: attempt.electorate) }
         server.nameCheck?.nextAttempt = now + Self.pause
         // A client that waits is told the reason.
         if obstacle != check.obstacle, starts[server.creation.clusterID] == nil {

@@ -1,8 +1,8 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Who holds the name of a cluster. There is no catalogue: the servers of a cluster hold its name, and a node that wants to
-/// know asks all others. A node that does not answer is silent, which proves nothing.
+/// Who holds the name of a cluster. A node that wants to know asks all others for their servers. One that does not answer
+/// is silent, which proves nothing. So only the catalogue can say that a name is free.
 extension Kernel {
     // MARK: Asking
 
@@ -72,8 +72,10 @@ extension Kernel {
             let holders = inquiry.holders[name, default: []].filter { $0.cluster != item.question.cluster }
             switch item.purpose {
             case .search(let size, let ticket): answerSearch(name, size: size, holders, silent: silent, ticket)
-            case .gate(let server, let attempt, let electorate):
-                decideGate(of: server, attempt: attempt, electorate: electorate, rivals: holders, silent: silent)
+            case .gate(let attempt): decideGate(attempt, rivals: holders, silent: silent)
+            case .release(let cluster): decideRelease(of: cluster, holders: holders, silent: silent)
+            case .forget(let clusters, let isForced, let ticket):
+                decideForgetting(clusters, named: name, holders: holders, silent: isForced ? [] : silent, ticket)
             case .restore(let server, let ticket): decideRestore(of: server, rivals: holders, ticket)
             case .duplicate(let peer):
                 if peer.id.map(inquiry.answered.contains) == true { noteNamesake(holders.first, of: name, on: peer) }
@@ -106,7 +108,7 @@ extension Kernel {
     /// A client wants to know whether a cluster has this name, and where one should be started otherwise.
     func findCluster(_ name: ClusterName, size: Int, _ ticket: RequestTicket) {
         if let own = servers(named: name).first(where: \.isAlive) {
-            return respond(.fleet(.search(ClusterSearch(holder: own))), to: ticket)
+            return respond(ClusterSearch(holder: own), to: ticket)
         }
         guard inquiries.searches < NameInquiries.searchesMax else {
             return respond(.error(FlotillaError(.busy, "too many searches wait for other nodes")), to: ticket)
@@ -120,7 +122,10 @@ extension Kernel {
     ) {
         var search = ClusterSearch(holder: holders.first, hasOlderNodes: peers.contains { $0.isUp && !$0.hasRoster })
         if holders.isEmpty, size > 0 {
-            let active = roster.nodes.filter { $0.mark == .active }
+            // A cluster with a member on a node without the fleet's format level could not record its size.
+            let active = roster.nodes.filter {
+                $0.mark == .active && isCurrent($0) && (!isFounded || $0.level >= .healing || !silent.contains($0))
+            }
             let up = Set(active.filter { !silent.contains($0) }.map(\.name))
             let zones = active.sorted { !silent.contains($0) && silent.contains($1) }.map { ($0.name, $0.zone ?? "") }
             var placement = Placement(
@@ -128,34 +133,28 @@ extension Kernel {
                 zones: Dictionary(zones) { first, _ in first })
             search.proposal = placement.place(name, size: size)
             search.upCount = search.proposal.count(where: up.contains)
-            search.obstacle = obstacle(toChosen: name, size: search.proposal.count, silent: silent) ?? ""
+            let doubt = isFounded ? nil : obstacle(toChosen: name, size: search.proposal.count, silent: silent)
+            search.obstacle = search.proposal.isEmpty ? "all nodes are leaving" : doubt ?? ""
         }
-        endSearch(search, ticket)
+        guard holders.isEmpty, isFounded else { return endSearch(search, ticket) }
+        askCatalogue(about: name, for: .search(search, ticket), patience: configuration.suspicionCeiling)
     }
 
-    private func endSearch(_ search: ClusterSearch, _ ticket: RequestTicket) {
+    func endSearch(_ search: ClusterSearch, _ ticket: RequestTicket) {
         inquiries.searches -= 1
+        respond(search, to: ticket)
+    }
+
+    private func respond(_ found: ClusterSearch, to ticket: RequestTicket) {
+        var search = found
+        search.isFromBlankNode = isBlank
+        search.fleets = rosterBook.standing.fleets
         respond(.fleet(.search(search)), to: ticket)
     }
 
-    /// Why the fleet may not start a cluster on nodes of its own choice; `nil` if it may.
-    ///
-    /// An earlier start of the same size has a majority of its members on disk. So one of them answers, as long as fewer
-    /// nodes are silent than that.
-    func obstacle(toChosen name: ClusterName, size: Int, silent: [Roster.Node]) -> String? {
-        guard size > 0 else { return "all nodes are leaving" }
-        let unknown = "nobody knows whether there is a cluster \(name) already"
-        guard unmetPeers.isEmpty else {
-            let names = unmetPeers.map(\.description).joined(separator: ", ")
-            return "\(unknown), since these configured nodes were never met: \(names). Start them, or name the nodes "
-                + "that are to have the cluster"
-        }
-        guard silent.count > size / 2 else { return nil }
-        let names = silent.map {
-            "\($0.name) (\(isUp($0.name) && peersByID[$0.id]?.isUp != true ? "its earlier disk" : "\($0.address)"))"
-        }
-        return
-            "\(unknown), since these nodes are silent: \(names.sorted().joined(separator: ", ")). Name the nodes that "
-            + "are to have the cluster, or say which are gone (flotilla node rebuild, flotilla node forget)"
+    /// Silent nodes, for an error.
+    func list(_ silent: [Roster.Node]) -> String {
+        silent.map { "\($0.name) (\(isUp($0.name) && !fleetWatch.isUp($0.id) ? "its earlier disk" : "\($0.address)"))" }
+            .sorted().joined(separator: ", ")
     }
 }

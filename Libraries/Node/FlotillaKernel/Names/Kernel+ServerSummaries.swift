@@ -10,7 +10,7 @@ extension Kernel {
     /// A page of all servers.
     func servers(after last: ClusterName?) -> ServerPage {
         let idle = stopped.servers.values.map(\.creation) + lost.values.compactMap(\.creation)
-        let names = Set(servers.runningNames).union(idle.map(\.clusterName))
+        let names = Set(servers.runningNames).union(idle.map(\.clusterName).filter { !$0.isCatalogue })
             .filter { name in last.map { name > $0 } ?? true }.sorted()
         return ServerPage(
             servers: summaries(of: names.prefix(Limits.clustersPerPage)), more: names.count > Limits.clustersPerPage)
@@ -56,6 +56,9 @@ extension Kernel {
         summary.leader = server.isStopped ? nil : knownLeader(of: server)
         (summary.lastIndex, summary.lastTerm) = (server.core.lastIndex, server.core.lastTerm)
         summary.applied = server.applied
+        summary.isRestored = server.isRestored
+        summary.intent = configuration.intent
+        summary.shortage = shortage(of: server) ?? ""
         return summary
     }
 
@@ -73,14 +76,14 @@ extension Kernel {
         if server.isStopped { return .stopped }
         if server.core.committedEnd != nil { return .ending }
         if server.failure != nil || !server.hasMachine { return .halted }
-        guard server.core.role == .leader else { return .running }
-        let voters = server.core.configuration.voters
-        return 2 * voters.count { $0.uid == server.uid || server.core.isUp($0.uid) } > voters.count
-            ? .leading : .running
+        return server.core.role == .leader && server.core.seesMajority ? .leading : .running
     }
 }
 
 extension HostedServer {
+    /// Only a restore starts a cluster without a voter.
+    var isRestored: Bool { creation.initial.seats == 0 }
+
     /// Whether its cluster is past its start: the server has entries, has joined later, or is being restored.
     var isEstablished: Bool { core.lastIndex > .zero || !creation.initial.isVoter(uid) }
 }

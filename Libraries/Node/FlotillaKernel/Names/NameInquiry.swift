@@ -7,8 +7,12 @@ struct NameInquiry {
     enum Purpose {
         /// A client looks for a cluster, and for this many nodes if there is none.
         case search(size: Int, RequestTicket)
-        /// A server with an empty log has won its pre-vote, with the help of these members.
-        case gate(HostedServer, attempt: UInt64, electorate: [ServerUID])
+        /// A server with an empty log has won its pre-vote.
+        case gate(GateAttempt)
+        /// An operator has deleted a server, which may have been the last of this cluster.
+        case release(ClusterID)
+        /// An operator wants these clusters out of the catalogue.
+        case forget([ClusterID], isForced: Bool, RequestTicket)
         /// A client is about to upload an archived state to a server.
         case restore(HostedServer, RequestTicket)
         /// This node wants to know whether another one has a second cluster of the name.

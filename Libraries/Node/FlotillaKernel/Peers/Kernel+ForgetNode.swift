@@ -43,7 +43,7 @@ extension Kernel {
             return FlotillaError(
                 .refused, "node \(name) is up, as node \(identity.name) sees it: stop it for good first")
         }
-        let hosted = servers.filter { $0.isStopped || !$0.core.isRemoved }
+        let hosted = servers.filter { ($0.isStopped || !$0.core.isRemoved) && !$0.isCatalogue }
         // A server that has not joined its cluster knows only the first members.
         let clusters = hosted.filter(\.core.hasBeenMember).filter { server in
             (server.core.configuration.members + server.core.committedConfiguration.members).contains {

@@ -25,6 +25,7 @@ extension Kernel {
         sendMachineVersions(to: peer)
         sendApprovals(to: peer)
         shareAddresses(of: peer)
+        dropCandidates()
     }
 
     /// Closes a connection that is not wanted. What was sent on it before still arrives.
@@ -107,6 +108,9 @@ extension Kernel {
     private func becameUp(_ peer: Peer) {
         guard !peer.isUp else { return }
         peer.isUp = true
+        if let id = peer.id { fleetWatch.cameUp(id, at: now) }
+        shutOutUntil = nil
+        sendReport(to: peer)
         // Its disk is there, whatever an operator has said.
         (peer.missedSince, peer.hasEmptySuccessor) = (nil, false)
         peer.digestMismatches = 0
@@ -129,6 +133,7 @@ extension Kernel {
     private func wentDown(_ peer: Peer, reason: String) {
         guard peer.isUp else { return }
         peer.isUp = false
+        if let id = peer.id { fleetWatch.wentDown(id, at: now) }
         peer.namesakes.removeAll()
         output.events.append(.peerDown(peer.name, reason: reason))
         notifyMonitors(ofNode: peer.name)
@@ -149,7 +154,7 @@ extension Kernel {
     }
 
     /// A frame, or a part of one, has come from a node. Any byte is a sign of life.
-    func noteSignOfLife(of peer: Peer, _ type: FrameType, on link: Link, isWhole: Bool) {
+    func noteSignOfLife(of peer: Peer, _ type: FrameType?, on link: Link, isWhole: Bool) {
         peer.detector.heard(at: now, isRegular: isWhole && type == .pong)
         switch type {
         // A ping may wait for long behind many entries. The acknowledgements of those are answers as well.

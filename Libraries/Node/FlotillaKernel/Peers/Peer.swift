@@ -68,6 +68,8 @@ final class Peer {
 
     /// Whether it keeps a roster and knows the frames that came with it (`Hello.fleetFeature`).
     var hasRoster = false
+    /// Whether it is connected and knows `HealingMessage`.
+    var heals: Bool { link?.heals ?? false }
     var willingness = Willingness.willing
     /// The names that both nodes hold, or may hold, for different clusters. Empty while it is down.
     var namesakes: [ClusterName: Namesake] = [:]

@@ -37,8 +37,8 @@ extension Kernel {
         case .local, .leader:
             guard mayAnswer(ticket, server) else { return }
             if ticket.isForLeader, server.core.role != .leader { return refuse(ticket, of: server, notLeader(server)) }
+            if server.isRemovalHandled { return refuse(ticket, of: server, removed(server)) }
             guard let entry = ticket.after, entry.index > server.applied else { return answer(ticket, from: server) }
-            if server.core.isRemoved { return refuse(ticket, of: server, removed(server)) }
             var ticket = ticket
             ticket.isWatch = true
             guard server.reads.hasRoom(for: ticket) else {

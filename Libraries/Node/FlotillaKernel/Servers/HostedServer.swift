@@ -19,6 +19,8 @@ package final class HostedServer {
     /// Whether it only takes, replicates and applies commands (see `Kernel+PlainServers.swift`). Whatever may give it
     /// other work clears this.
     var isPlain = false
+    /// Whether it belongs to the fleet's catalogue of names, and not to a user's cluster.
+    package let isCatalogue: Bool
     /// Whether it was deleted, or another object took its place. The kernel's lists may still hold it; they skip it.
     var isDeleted = false
     /// Whether it is in the kernel's `dirtyServers`.
@@ -102,10 +104,11 @@ package final class HostedServer {
 
     /// The commands of its leader that it has last held back.
     @Indirect var heldBack: HeldBack? { didSet { isPlain = false } }
-    /// How it last tried to hand over its leadership because of the node's disk.
-    var nodeHandover: NodeHandover?
-    /// How it last tried to hand over its leadership because it can't serve itself.
-    @Indirect var handoverAttempts: HandoverAttempts?
+    var handover = Handover()
+    /// What it remembers of the term that it leads, or is chosen to lead.
+    @Indirect var tenure: Tenure?
+    /// The registrar's epoch in which it has last registered its cluster.
+    var registeredEpoch = 0
 
     // MARK: State machine
 
@@ -197,6 +200,7 @@ package final class HostedServer {
         self.creation = creation
         uid = creation.uid
         clusterID = creation.clusterID
+        isCatalogue = creation.clusterName.isCatalogue
         self.core = core
         self.table = table
         self.machine = machine

@@ -27,7 +27,7 @@ extension Kernel {
             case (_, let uid?):
                 if let server, server.uid == uid { try deleteServer(server) }
                 if let creation = lost[uid]?.creation, creation.clusterName == name {
-                    deleteLostServers(of: creation.clusterID)
+                    deleteLostServer(creation)
                 }
             }
         } catch {
@@ -59,7 +59,7 @@ extension Kernel {
                 changeDurably(server.creation.clusterName, only: server.uid, change.action, change.ticket)
             } else if case .delete = change.action {
                 // It may have been quarantined since then.
-                if let creation = lost[change.server]?.creation { deleteLostServers(of: creation.clusterID) }
+                if let creation = lost[change.server]?.creation { deleteLostServer(creation) }
                 respondOnceDurable(to: change.ticket)
             } else {
                 respond(.error(FlotillaError(.unknownServer, "the server is gone")), to: change.ticket)

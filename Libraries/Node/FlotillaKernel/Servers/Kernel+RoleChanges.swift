@@ -10,7 +10,8 @@ extension Kernel {
         switch role {
         case .preCandidate: server.counters.preVotes += 1
         case .candidate: server.counters.elections += 1
-        case .leader, .follower: break
+        case .leader: beginTenure(of: server, in: server.core.term)
+        case .follower: break
         }
         // An answer about the name counts only in the campaign that has asked.
         server.nameCheck?.attempt = nil
@@ -40,7 +41,7 @@ extension Kernel {
 
     /// Called when a leader's attempt to hand over its leadership has succeeded or failed.
     func transferEnded(_ outcome: TransferOutcome, to target: ServerUID, for server: HostedServer) {
-        noteEndOfNodeHandover(outcome, for: server)
+        handoverEnded(outcome, for: server)
         // The node may have begun the transfer for a reason of its own, just before the client asked for another one.
         respond(
             response(to: outcome, from: server, to: target), to: server.transferWaiters.take { $0.awaited == target })

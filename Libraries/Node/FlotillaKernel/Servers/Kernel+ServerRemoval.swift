@@ -20,7 +20,13 @@ extension Kernel {
         {
             return try deleteServer(server)
         }
-        for creation in lostServers.sorted(by: { $0.uid < $1.uid }) { deleteLostServers(of: creation.clusterID) }
+        for creation in lostServers.sorted(by: { $0.uid < $1.uid }) { deleteLostServer(creation) }
+    }
+
+    /// Deletes a lost server at an operator's request.
+    func deleteLostServer(_ creation: ServerCreation) {
+        deleteLostServers(of: creation.clusterID)
+        releaseIfLast(creation, wasAlone: false)
     }
 
     /// Deletes a running or stopped server at an operator's request.
@@ -32,6 +38,12 @@ extension Kernel {
             throw FlotillaError(.busy, "\(server.creation.id) is writing what other members have sent")
         }
         releaseLeftBehind(by: server)
+        if !server.core.isRemoved, server.core.hasBeenMember {
+            let wasAlone =
+                server.leftBehind.isEmpty
+                && server.core.possibleConfigurations.allSatisfy { $0.members.map(\.uid) == [server.uid] }
+            releaseIfLast(server.creation, wasAlone: wasAlone)
+        }
         delete(server)
         for member in server.core.configuration.members {
             if let peer = peersByID[member.nodeID], peer.isUp { send(.serversLost([server.uid]), to: peer) }

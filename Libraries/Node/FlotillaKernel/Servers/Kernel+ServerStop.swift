@@ -19,18 +19,23 @@ extension Kernel {
         case .retryApply:
             if let server = servers[name] ?? stopped[name] { applyMark.clear(server.uid) }
             restart(name, ticket)
-        case .delete, .shrink: changeDurably(name, action, ticket)
+        case .delete: changeDurably(name, action, ticket)
+        case .shrink:
+            if let refusal = servers[name].flatMap(refusalToShrink) { return respond(.error(refusal), to: ticket) }
+            changeDurably(name, action, ticket)
         }
     }
 
     /// The same for the server with one identity only. Another one may have got the name since the client has looked.
     func control(_ name: ClusterName, only uid: ServerUID, _ action: ServerControl, _ ticket: RequestTicket) {
         guard action != .delete else { return changeDurably(name, only: uid, action, ticket) }
-        guard servers(named: name).first?.uid == uid else {
-            let error = FlotillaError(.unknownServer, "node \(identity.name) has no server \(uid) of cluster \(name)")
-            return respond(.error(error), to: ticket)
-        }
+        if let refusal = refusal(ofOtherServerThan: uid, named: name) { return respond(.error(refusal), to: ticket) }
         control(name, action, ticket)
+    }
+
+    func refusal(ofOtherServerThan uid: ServerUID, named name: ClusterName) -> FlotillaError? {
+        guard servers(named: name).first?.uid != uid else { return nil }
+        return FlotillaError(.unknownServer, "node \(identity.name) has no server \(uid) of cluster \(name)")
     }
 
     /// Stops the server that this node has of a cluster. It takes part in nothing until it or its node is started

@@ -13,12 +13,14 @@ final class ServerTable: Sequence {
     private(set) var guesses = SlotGuesses()
     private var byCluster: [ClusterID: HostedServer] = [:]
     private var byName: [ClusterName: HostedServer] = [:]
+    /// The servers of catalogues. They are not counted, and no name finds them.
+    private(set) var catalogues: [HostedServer] = []
 
     /// The number of slots, free ones too. It never falls.
     var slotCount: Int { slots.count }
     /// The slot that the next server must have.
     var nextSlot: Int { freeSlots.last ?? slots.count }
-    var runningCount: Int { byUID.count }
+    var runningCount: Int { byUID.count - catalogues.count }
     var runningNames: [ClusterName] { byName.keys.sorted() }
 
     subscript(slot slot: Int) -> HostedServer? { slots[slot] }
@@ -46,13 +48,14 @@ final class ServerTable: Sequence {
         slots[server.slot] = server
         byUID[server.uid] = server
         byCluster[server.creation.clusterID] = server
-        byName[server.creation.clusterName] = server
+        if server.isCatalogue { catalogues.append(server) } else { byName[server.creation.clusterName] = server }
     }
 
     /// Takes a server out of its slot. If nothing stands in for it, the slot is free.
     func replace(_ server: HostedServer, with standIn: HostedServer?) {
         slots[server.slot] = standIn
         if standIn == nil { freeSlots.append(server.slot) }
+        catalogues.removeAll { $0 === server }
         byUID[server.uid] = nil
         byCluster[server.creation.clusterID] = nil
         if byName[server.creation.clusterName] === server { byName[server.creation.clusterName] = nil }

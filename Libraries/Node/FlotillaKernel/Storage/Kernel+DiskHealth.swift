@@ -23,7 +23,7 @@ extension Kernel {
     private var diskReport: DiskReport {
         DiskReport(
             waited: disk.waited(until: now), limit: configuration.diskStallLimit, writes: disk.recent.writes,
-            slowWrites: disk.recent.slow, leaders: servers.count { $0.core.role == .leader })
+            slowWrites: disk.recent.slow, leaders: servers.count { $0.core.role == .leader && !$0.isCatalogue })
     }
 
     /// A server that can't write its own vote does not campaign.
@@ -36,39 +36,9 @@ extension Kernel {
     // MARK: Leadership
 
     private func handOverLeaderships() {
-        for server in servers where server.core.role == .leader && mayHandOver(server) {
-            guard let target = successor(of: server) else { continue }
-            server.nodeHandover = NodeHandover(term: server.core.term, target: target, at: now)
-            // This does not need this node's disk: the target gets missing entries from this node's memory, and it can
-            // be elected without this server's vote.
-            step(
-                server, .transferLeadership(to: target, giveUpAt: now + configuration.raft.electionTimeout))
+        for server in servers {
+            handOver(server, because: .slowDisk(limit: configuration.diskStallLimit)) { selfSufficient($0, in: server) }
         }
-    }
-
-    /// A failed attempt is repeated after the stall limit. A server that leads again soon after it has handed over
-    /// stays the leader for longer: the other disks are no better then, and leadership must not go round and round.
-    private func mayHandOver(_ server: HostedServer) -> Bool {
-        guard server.core.transferTarget == nil else { return false }
-        guard let last = server.nodeHandover else { return true }
-        let limit = configuration.diskStallLimit
-        return now - last.at >= (last.term == server.core.term ? limit : min(limit * 10, configuration.diskHangLimit))
-    }
-
-    /// The voter with the longest log, but not the one that was tried last if there is another.
-    private func successor(of server: HostedServer) -> ServerUID? {
-        let others = votersThatCanLead(without: server)
-        let untried = others.filter { $0.uid != server.nodeHandover?.target }
-        return successor(among: untried.isEmpty ? others : untried, of: server)
-    }
-
-    /// A leadership transfer has ended, which may have been requested for another reason.
-    func noteEndOfNodeHandover(_ outcome: TransferOutcome, for server: HostedServer) {
-        // This kind of transfer is never refused, so it was another one.
-        if case .refused = outcome { return }
-        guard server.nodeHandover?.isUnderWay == true else { return }
-        server.nodeHandover?.isUnderWay = false
-        if server.core.role != .leader { server.counters.leadershipsLeft += 1 }
     }
 
     // MARK: A hung disk

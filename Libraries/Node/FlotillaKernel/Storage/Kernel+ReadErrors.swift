@@ -57,7 +57,7 @@ extension Kernel {
         server.counters.failedReads += 1
         nextReadRetry = min(nextReadRetry ?? time, time)
         output.events.append(.readFailed(server.creation.id, reason: error.message))
-        handOverLeadership(of: server)
+        handOver(server, because: .cannotServe)
     }
 
     /// Retries the reads that are due.

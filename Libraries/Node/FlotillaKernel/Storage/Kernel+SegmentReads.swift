@@ -165,7 +165,7 @@ extension Kernel {
                 "an entry that it needs can't be read now\(isFetched ? ", and is fetched from the other members" : "")"
             for read in reads { postpone(read, of: server, "\(reason): \(error)") }
             // A leader should be able to read its log.
-            handOverLeadershipIfDue(of: server)
+            handOver(server, because: .cannotServe)
         } else if error.code == .corrupt, repair(server, error) {
             for read in reads {
                 // The job has also read for queries that do not need the damaged entry.

@@ -33,6 +33,11 @@ extension Kernel {
         checkHellos()
         stopServersIfForgotten()
         checkInquiries()
+        updateReport()
+        checkRegistrar()
+        checkCensus()
+        checkCopies()
+        checkReadiness()
         for server in trackedServers where !server.isDeleted {
             if server.core.isAtGate { checkGate(of: server) }
             if server.hasOpenMove { continueMove(of: server) }
@@ -70,6 +75,10 @@ extension Kernel {
             dropNeedlessStandIns()
             checkNamesakes()
             checkDrain()
+            dropCandidates()
+            updatePlanner()
+            tidyCatalogues()
+            reportStrays()
             deleteRemovedServersIfLeaving()
             reportForbiddenRequests()
         }
@@ -82,6 +91,8 @@ extension Kernel {
             if !nodesToRebuild.isEmpty { rebuildMembers(of: server) }
             raiseFormatLevel(of: server)
             lookForWillingLeader(of: server)
+            register(server)
+            reconcile(server)
             let isBusy = server.applied != server.appliedAtLastVisit
             server.appliedAtLastVisit = server.applied
             if isBusy { noteMemory(of: server) } else { server.releaseSpareMemory() }

@@ -110,11 +110,14 @@ extension Kernel {
             // These may make servers dirty, and servers may cause them.
             if rosterBook.hasNews { publishRoster() }
             if !inquiries.unsent.isEmpty { sendInquiries() }
+            if hasCatalogueBatch { sendCatalogueBatch() }
+            if !messagesToSelf.isEmpty { receiveMessagesToSelf() }
             finishTurnOfServers()
             recheckParkedQueries()
             runWaitingSteps()
             fillSendWindows()
-        } while rosterBook.hasNews || !inquiries.unsent.isEmpty || !dirtyServers.isEmpty
+        } while rosterBook.hasNews || !inquiries.unsent.isEmpty || !dirtyServers.isEmpty || hasCatalogueBatch
+            || !messagesToSelf.isEmpty
         disk.recordsSubmitted(output.records.count, at: now)
         dropObsoleteDeadlines()
         for flow in budget.beginNextTurn() {

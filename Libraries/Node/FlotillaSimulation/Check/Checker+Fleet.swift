@@ -58,6 +58,7 @@ extension Checker {
         do throws(Violation) {
             try finalAnswers.check(kernel, of: world.computers[host])
             try borders.check(kernel, of: world.computers[host])
+            if world.plan.options.heals { try healing.check(kernel) }
         } catch { world.fail(error) }
     }
 

@@ -34,9 +34,19 @@ extension Checker {
     /// Whether a condition holds for a majority of the voters. The committed configuration counts too: if the
     /// configuration has changed since the last check, the leader may have acted under the old one.
     private func hasMajority(_ core: RaftServer, _ holds: (ServerUID) -> Bool) -> Bool {
-        [core.configuration, core.committedConfiguration].contains { configuration in
-            let voters = configuration.voters
-            return voters.count(where: { holds($0.uid) }) > voters.count / 2
+        [core.configuration, core.committedConfiguration].contains { $0.isBacked(by: holds) }
+    }
+}
+
+extension ClusterConfiguration {
+    /// Whether a condition holds for a majority. During a move that is a majority with the old member and one with the new
+    /// member. The product counts seats instead, so this checks it by other means.
+    func isBacked(by holds: (ServerUID) -> Bool) -> Bool {
+        let all = voters.map(\.uid)
+        var sets = [all]
+        if let move, formatLevel >= .healing, all.contains(move.old), all.contains(move.new) {
+            sets = [all.filter { $0 != move.new }, all.filter { $0 != move.old }]
         }
+        return sets.allSatisfy { $0.count(where: holds) > $0.count / 2 }
     }
 }

@@ -38,6 +38,7 @@ package final class Checker {
     var damagedServers = DamagedServers()
     var finalAnswers = FinalAnswers()
     var borders = FleetBorders()
+    var healing = HealingRules()
     /// When each cluster last had a single voter, judging by its configurations. Such a voter needs no other server.
     private(set) var lastAlone: [String: UInt64] = [:]
     /// For each cluster and host: the server's current and committed configurations at its last check.
@@ -112,7 +113,10 @@ package final class Checker {
         try readCommitted(of: server, on: host, truth, &seen)
         try checkConfiguration(of: server, before: seen.configuration)
         if isNewTerm { try firstElections.check(server, on: host, in: world) }
-        if isNewTerm || server.core.configurationIndex != seen.configuration { try sizes.check(server) }
+        if isNewTerm || server.core.configurationIndex != seen.configuration {
+            try sizes.check(server)
+            if world.plan.options.heals, server.core.role == .leader { try healing.check(leader: server, in: world) }
+        }
         note(server, on: host, isNewTerm: isNewTerm, &seen)
     }
 

@@ -31,7 +31,7 @@ struct ClusterSizes {
         defer { accept(server) }
         let after = server.core.configuration
         guard server.core.role == .leader, let (term, before) = leaders[server.uid], term == server.core.term,
-            after.size < before.size
+            after.size < before.size, !after.isManaged
         else { return }
         let gone = before.members.filter { after.member($0.uid) == nil }
         // A leader undoes the addition of a voter if the new voter's node refuses it.

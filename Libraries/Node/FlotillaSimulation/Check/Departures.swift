@@ -20,6 +20,8 @@ struct Departures {
 
     /// Records a server's committed configuration, if it is newer than the known one.
     mutating func note(_ server: HostedServer) {
+        // A census replaces a whole catalogue.
+        if server.isCatalogue { permit(server.creation.clusterID) }
         // Two attempts to start a cluster may have different initial members. The one that commits something counts.
         let index = server.core.commitIndex > .zero ? server.core.committedConfigurationIndex.next : .zero
         if let known = members[server.creation.clusterID], known.index >= index { return }

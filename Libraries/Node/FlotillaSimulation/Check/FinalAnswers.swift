@@ -59,7 +59,8 @@ struct FinalAnswers {
 
     /// Checks a node after each of its turns.
     func check(_ kernel: Kernel, of computer: Computer) throws(Violation) {
-        guard !emptyNodes.isEmpty, emptyNodes.contains(computer.lastNodeID), let server = kernel.hostedServers.first
+        guard !emptyNodes.isEmpty, emptyNodes.contains(computer.lastNodeID),
+            let server = kernel.hostedServers.first(where: { !$0.isCatalogue })
         else { return }
         throw Violation(.finalAnswer, "\(computer.name) has said that it has no members, and has \(server.creation.id)")
     }

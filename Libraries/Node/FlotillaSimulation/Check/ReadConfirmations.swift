@@ -14,8 +14,7 @@ struct ReadConfirmations {
 
         /// Whether a majority of some configuration's voters has confirmed the leader, itself included.
         func isConfirmed(in configuration: ClusterConfiguration) -> Bool {
-            let voters = configuration.voters
-            return voters.count { confirmed.contains($0.uid) } > voters.count / 2
+            configuration.isBacked(by: confirmed.contains)
         }
     }
 

@@ -32,6 +32,14 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case sharedLink = "clusters share a link"
         case sharedLoop = "clusters share the event loop"
         case calmUnderLoad = "load causes no election"
+        case creation = "create works while a minority is down"
+        case oneDisk = "one name is one disk"
+        case healing = "a managed cluster heals and comes to rest"
+        case pinned = "a pinned cluster stays on its nodes"
+        case safeMove = "a move adds no risk"
+        case readiness = "a ready node has its votes"
+        case firstVersion = "a new cluster runs the fleet's version"
+        case freshNumbers = "no number is used twice"
     }
 
     package var rule: Rule

@@ -10,6 +10,9 @@ package final class Computer {
     package var address: NodeAddress
     /// The address that the settings of all nodes give for it.
     var addressInSettings: NodeAddress
+    /// The computers that its own settings name; `nil` for all.
+    var peers: [Int]?
+    var zone = ""
     package let disk: SimulatedDisk
     package var clock: MachineClock
     package private(set) var process: NodeProcess?
@@ -65,7 +68,7 @@ package final class Computer {
         self.clock = clock
         self.world = world
         // The names are right by construction: a letter and a number.
-        name = try! NodeName("n\(number + 1)")
+        name = try! NodeName("n\((world.plan.options.namesakes[number] ?? number) + 1)")
         address = NodeAddress(host: "n\(number + 1)", port: 7401)
         addressInSettings = address
         random = .of("computer", number, seed: world.plan.seed)

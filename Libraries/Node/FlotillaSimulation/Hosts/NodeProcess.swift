@@ -124,12 +124,15 @@ package final class NodeProcess: Party, @unchecked Sendable {
         let identity = Hello.Node(
             id: directory.nodeID, name: computer.name, incarnation: directory.incarnation, address: computer.address)
         var configuration = world.plan.options.kernelConfiguration
+        configuration.zone = computer.zone
         if computer.waitsForApprovals { configuration.machineUpgrade = .manual }
         kernel = Kernel(
             identity: identity, start: directory.start, configuration: configuration,
             registry: world.machinesOfNodes[computer.number] ?? world.machines
                 ?? world.ledger.machines(of: computer.number, highest: highestVersion, without: absentMachine),
-            seeds: world.computers.map { ($0.name, $0.addressInSettings) }, recovered: recovered,
+            seeds: world.computers.filter { computer.peers?.contains($0.number) ?? true }.map {
+                ($0.name, $0.addressInSettings)
+            }, recovered: recovered,
             seed: computer.random.bits(), now: localTime, wallClock: computer.clock.wall(at: scheduler.now))
         kernel?.setAccess(world.accessRules)
         if world.plan.options.isForLoad {
@@ -263,6 +266,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
         for job in output.jobs { start(job) }
         if let failure = output.failure { diskFailed(failure) }
         if !output.calls.isEmpty { world.wanted(output.calls, of: self) }
+        for event in output.healing { world.heard(event, from: computer.number) }
         for event in output.events { world.heard(event, from: computer.number) }
     }
 

@@ -14,7 +14,7 @@ package struct Plan: Equatable, Sendable {
         self.trial = trial
         options = WorldOptions(seed: seed, trial: trial)
         var drawer = FaultDrawer(seed: seed, options: options)
-        faults = options.isForLoad ? [] : drawer.draw()
+        faults = options.isForLoad || options.heals ? [] : drawer.draw()
         guard !faults.isEmpty else { return }
         var lastingFaults = LastingFaultDrawer(seed: seed, options: options)
         faults = (faults + lastingFaults.draw()).sorted { ($0.time, $0.number) < ($1.time, $1.number) }

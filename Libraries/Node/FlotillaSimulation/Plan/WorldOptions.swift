@@ -125,6 +125,12 @@ package struct WorldOptions: Equatable, Sendable {
     /// replaced.
     package var rebuildMilliseconds: Int?
 
+    /// Whether the fleet gets a catalogue. Without one it follows the rules of release 0.3, as during an upgrade.
+    var keepsCatalogue = false
+    /// Whether members and leaders move by themselves, and sooner than usual. Most trials need them to stay.
+    var heals = false
+    /// Computers whose node has the name of another computer's.
+    var namesakes: [Int: Int] = [:]
     package var electionTimeoutMilliseconds = 500
     var commandBytes = 2 << 10
     var sendWindowBytes = KernelConfiguration().sendWindowBytes
@@ -149,6 +155,12 @@ package struct WorldOptions: Equatable, Sendable {
         configuration.diskStallLimit = .milliseconds(diskStallMilliseconds)
         configuration.diskHangLimit = .milliseconds(diskHangMilliseconds)
         configuration.rebuildAfter = rebuildMilliseconds.map { .milliseconds($0) }
+        configuration.keepsCatalogue = keepsCatalogue
+        configuration.healsAutomatically = heals
+        if heals {
+            configuration.stableAfter = .seconds(5)
+            configuration.replaceAfter = .seconds(12)
+        }
         configuration.flushBytes = flushBytes
         configuration.memoryTableBytes = memoryTableBytes
         configuration.logFilesBehind = logFilesBehind
@@ -213,11 +225,16 @@ extension WorldOptions {
         handoverNanoseconds = 1_000...random.pick([5_000, 100_000, 20_000_000])
         var others = Randomness.of("rebuilding", seed: seed)
         rebuildMilliseconds = others.pick([nil, 1_000, 3_000, 6_000])
+        keepsCatalogue = others.chance(perMille: 600)
         electionTimeoutMilliseconds = random.pick([300, 500, 500, 1_000])
         appendBytes = random.pick([200, 1 << 10, 64 << 10, 256 << 10])
         followerWindowEntries = random.pick([4, 64, 32_768])
         drawBudgets(seed: seed)
         drawStorage(seed: seed)
+        if Trial.isForHealing(seed: seed, only: trial) {
+            prepareForHealing(seed: seed)
+            return
+        }
         drawDiskLimits(seed: seed)
         drawMemory(seed: seed)
         drawSessions(seed: seed)
@@ -238,6 +255,22 @@ extension WorldOptions {
         var guarding = Randomness.of("access file", seed: seed)
         hasAccessFile = guarding.chance(perMille: 200) || trial == .lostRights
         if hasAccessFile, trial == nil { trials += Trial.drawForRights(seed: seed) }
+    }
+
+    /// The healing trial makes its own clusters and faults.
+    private mutating func prepareForHealing(seed: UInt64) {
+        trials = [Trial(kind: .healing, seed: seed)]
+        nodes = 8
+        namesakes = [7: 2]
+        clusters = []
+        clients = 0
+        keepsCatalogue = true
+        heals = true
+        // All nodes have the newest code from the start.
+        upgrades = true
+        activeNanoseconds = 1_000
+        rebuildMilliseconds = rebuildMilliseconds.map { _ in 8_000 }
+        network.chaos = SimulatedNetwork.Settings().chaos
     }
 
     /// Draws the trials, and adjusts the options to them. Three worlds in ten are mainly for trials, and have only a
@@ -401,7 +434,7 @@ extension WorldOptions: CustomStringConvertible {
             appends of \(appendBytes) bytes, window \(followerWindowEntries), \(sendWindowBytes) bytes for each node\
             \(walSpareFiles.map { "; \($0) files to spare in the log" } ?? "")\(hasLocalReader ? "; a local reader" : "")\
             \(hasRequestFuzzer ? "; a request fuzzer" : "")\(hasDoctor ? "; a doctor in the end" : "")\
-            \(hasAccessFile ? "; an access file and an intruder" : "")\
+            \(keepsCatalogue ? "; a catalogue" : "")\(hasAccessFile ? "; an access file and an intruder" : "")\
             \(nodeWithoutMachine.map { "; \($0)" } ?? "")\(unhealedNode.map { "; at the end \($0)" } ?? "")\
             \(trials.map { "; then \($0)" }.joined())
             """

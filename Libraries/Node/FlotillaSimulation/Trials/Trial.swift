@@ -58,6 +58,7 @@ package struct Trial: Equatable, Sendable {
         case fullLinks = "many clusters fill the links, and a node returns that has missed a burst"
         case longCommand = "a command takes seconds to cross a link"
         case queryFlood = "clients flood a cluster with slow queries, and one stops reading"
+        case healing = "a fleet grows from one node, loses disks, nodes and zones, and heals by itself"
 
         /// The name of the kind on the command line.
         package var name: String { "\(self)" }
@@ -110,6 +111,12 @@ package struct Trial: Equatable, Sendable {
         if let kind { return kindsOfLoad.contains(kind) ? kind : nil }
         var random = Randomness.of("trial of load", seed: seed)
         return draw(from: kindsOfLoad, perMille: 60, &random).first?.kind
+    }
+
+    /// Draws whether a world is one for the healing trial.
+    static func isForHealing(seed: UInt64, only kind: Kind?) -> Bool {
+        var random = Randomness.of("trial of healing", seed: seed)
+        return kind.map { $0 == .healing } ?? random.chance(perMille: 60)
     }
 
     /// Draws the basic trials of a seed. If `count` is 1, a little over half of all worlds get a trial. Worlds that are

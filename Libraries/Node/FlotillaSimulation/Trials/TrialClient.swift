@@ -37,10 +37,17 @@ final class TrialClient: ClientConnectionOwner {
     /// - Returns: the number under which the response is kept.
     func ask(_ request: ClientRequest, of node: Int) -> UInt64 {
         world.checker.asked(request, of: node)
+        // Trials also shrink clusters whose other members are well.
+        if case .controlServer(let name, .shrink, _) = request { return ask(.forceShrink(name, nil), of: node) }
         return send(to: node) { buffer, number in
             requests[number] = request
             buffer.writeFrame(request.frameType, correlation: number) { request.encodeBody(into: &$0) }
         }
+    }
+
+    func ask(_ action: HealingRequest.Action, of node: Int) -> UInt64 {
+        let request = HealingRequest(action, timeoutMilliseconds: 60_000)
+        return send(to: node) { $0.writeFrame(number: HealingRequest.frameType, correlation: $1, request.encodeBody) }
     }
 
     /// Sends a command that adds to a server's counter.

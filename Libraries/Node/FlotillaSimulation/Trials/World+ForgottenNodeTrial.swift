@@ -109,7 +109,7 @@ extension World {
             }
             let servers = computers.filter { $0.number != host }.flatMap { $0.serving?.kernel?.hostedServers ?? [] }
             return servers.allSatisfy { server in
-                server.core.isRemoved && !server.isStopped
+                server.isCatalogue || server.core.isRemoved && !server.isStopped
                     || !hasMember(server.core.configuration) && !hasMember(server.core.committedConfiguration)
             }
         }

@@ -101,7 +101,8 @@ extension World {
     func canSpare(_ hosts: [Int]) -> Bool {
         computers.flatMap { $0.serving?.kernel?.hostedServers ?? [] }.allSatisfy { server in
             [server.core.configuration, server.core.committedConfiguration].allSatisfy {
-                server.core.isRemoved || !hasGoodMajority($0) || hasGoodMajority($0, withoutAll: hosts)
+                server.isCatalogue || server.core.isRemoved || !hasGoodMajority($0)
+                    || hasGoodMajority($0, withoutAll: hosts)
             }
         }
     }

@@ -80,6 +80,7 @@ extension World {
         case .fullLinks: tryFullLinks(nodes, trialClient, &random)
         case .longCommand: tryLongCommand(nodes, trialClient, &random)
         case .queryFlood: tryQueryFlood(nodes, trialClient, &random)
+        case .healing: reached("have a world of its own", false)
         case .churn: tryChurn(nodes, trialClient, &random)
         }
     }

@@ -5,10 +5,9 @@ extension ClientRequest {
     public struct StartCluster: Equatable, Sendable {
         /// What must be known about the name before the cluster elects its first leader.
         public enum Mode: UInt8, Sendable, CaseIterable {
-            /// The fleet has chosen the nodes. No node that answers may hold the name, all configured nodes must have
-            /// been met, and fewer nodes may be silent than a majority of the new cluster.
+            /// The fleet has chosen the nodes. No node that answers may hold the name, and the catalogue must grant it.
             case chosen = 0
-            /// The caller has named the nodes. No node that answers may hold the name; silent ones are only reported.
+            /// The caller has named the nodes. No node that answers may hold the name, nor the catalogue if it answers.
             case named = 1
             /// The cluster belongs to one node, and other nodes may have their own of the same name.
             case `private` = 2
@@ -27,6 +26,8 @@ extension ClientRequest {
         public var timeoutMilliseconds: UInt32
         /// `nil` from a client of an earlier release. That counts as `private` for one member, and else as `named`.
         public var mode: Mode?
+        /// What a cluster on chosen nodes is to grow to, if the fleet has too few nodes so far.
+        package var intent: Intent?
 
         public init(
             cluster: ClusterID, name: ClusterName, machine: String, machineConfiguration: ByteBuffer,
@@ -53,6 +54,9 @@ extension ClientRequest.StartCluster: WireCodable {
         guard let mode else { return }
         buffer.writeBool(true)
         buffer.writeLittle(mode.rawValue)
+        guard let intent else { return }
+        buffer.writeBool(true)
+        intent.encode(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -63,7 +67,9 @@ extension ClientRequest.StartCluster: WireCodable {
                 try reader.nodeName()
             },
             timeoutMilliseconds: try reader.integer())
-        if reader.hasAddedFields() { mode = try reader.choice("mode of a start") as Mode }
+        guard reader.hasAddedFields() else { return }
+        mode = try reader.choice("mode of a start") as Mode
+        if reader.hasAddedFields() { intent = try Intent(from: &reader) }
     }
 }
 

@@ -46,6 +46,12 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
     public var hasOlderNodes: Bool
     /// Why no cluster may be started on the proposed nodes now; empty if one may.
     public var obstacle: String
+    /// Whether the catalogue has the name although no node that has answered holds it.
+    package var isRegistered = false
+    /// Whether the node has neither peers nor servers. It may be new, or have lost its disk and with it its fleet.
+    package var isFromBlankNode = false
+    /// The identities of the node's fleet.
+    package var fleets: [FleetID] = []
 
     public init(
         holder: ServerSummary? = nil, proposal: [NodeName] = [], upCount: Int = 0, hasOlderNodes: Bool = false,
@@ -65,6 +71,11 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
         buffer.writeLittle(UInt8(clamping: upCount))
         buffer.writeBool(hasOlderNodes)
         buffer.writeText(obstacle, limit: Limits.errorMessageBytes)
+        guard isRegistered || isFromBlankNode || !fleets.isEmpty else { return }
+        buffer.writeBool(true)
+        buffer.writeBool(isRegistered)
+        buffer.writeBool(isFromBlankNode)
+        buffer.writeList(fleets) { $0.writeIdentifier($1) }
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -73,6 +84,10 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
             proposal: try reader.list(limit: Limits.members) { (reader) throws(WireError) in try reader.nodeName() },
             upCount: Int(try reader.integer(as: UInt8.self)), hasOlderNodes: try reader.bool(),
             obstacle: try reader.string(limit: Limits.errorMessageBytes))
+        guard reader.hasAddedFields() else { return }
+        isRegistered = try reader.bool()
+        isFromBlankNode = try reader.bool()
+        fleets = try reader.identifiers(limit: Limits.rosterNodes)
     }
 }
 
@@ -95,9 +110,23 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
         buffer.writeList(servers) { $1.encode(into: &$0) }
         buffer.writeBool(more)
         buffer.writeBool(isDeleted)
+        guard servers.contains(where: { $0.intent != nil || $0.isRestored }) else { return }
+        buffer.writeBool(true)
+        for server in servers {
+            buffer.writeBool(server.intent != nil)
+            server.intent?.encode(into: &buffer)
+            buffer.writeText(server.shortage, limit: Limits.errorMessageBytes)
+            buffer.writeBool(server.isRestored)
+        }
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
         self.init(servers: try reader.serverSummaries(), more: try reader.bool(), isDeleted: try reader.bool())
+        guard reader.hasAddedFields() else { return }
+        for position in servers.indices {
+            servers[position].intent = try reader.bool() ? try Intent(from: &reader) : nil
+            servers[position].shortage = try reader.string(limit: Limits.errorMessageBytes)
+            servers[position].isRestored = try reader.bool()
+        }
     }
 }

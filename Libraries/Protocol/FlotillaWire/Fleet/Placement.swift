@@ -33,6 +33,11 @@ package struct Placement: Sendable {
         others.count { $0 != node && zones[$0] ?? "" == zones[node] ?? "" }
     }
 
+    /// How many fewer of the other members share a member's zone after its move.
+    package func gain(from: NodeName, to: NodeName, among others: [NodeName]) -> Int {
+        neighbours(of: from, among: others) - neighbours(of: to, among: others)
+    }
+
     /// Chooses the nodes of a new cluster; all if there are fewer than `size`.
     package mutating func place(_ cluster: ClusterName, size: Int) -> [NodeName] {
         var chosen: [NodeName] = []
@@ -45,15 +50,17 @@ package struct Placement: Sendable {
     /// - Parameters:
     ///   - others: the nodes of its other members.
     ///   - old: the node of a member that the new one replaces. Its zone is free.
+    ///   - apart: those of the others with which it should share no zone; all by default.
     /// - Returns: `nil` if all nodes have a member.
     package mutating func place(
-        _ cluster: ClusterName, besides others: [NodeName], insteadOf old: NodeName? = nil
+        _ cluster: ClusterName, besides others: [NodeName], insteadOf old: NodeName? = nil,
+        apartFrom apart: [NodeName]? = nil
     ) -> NodeName? {
-        let staying = others.filter { $0 != old }
+        let staying = (apart ?? others).filter { $0 != old }
         let ranks = nodes.filter { !others.contains($0) }.map { node in
             (
                 down.contains(node) ? 1 : 0, neighbours(of: node, among: staying),
-                counts.map { UInt64(clamping: $0[node] ?? 0) } ?? Self.hash("\(cluster)@\(node)"), node
+                counts.map { UInt64(clamping: $0[node] ?? 0) } ?? Self.rank(of: node, for: cluster), node
             )
         }
         guard let best = ranks.min(by: <)?.3 else { return nil }
@@ -66,6 +73,9 @@ package struct Placement: Sendable {
         counts?[from, default: 0] -= 1
         counts?[to, default: 0] += 1
     }
+
+    /// Orders the nodes for one cluster. The lowest is the first to get a member, and should lead.
+    package static func rank(of node: NodeName, for cluster: ClusterName) -> UInt64 { hash("\(cluster)@\(node)") }
 
     /// A number that is the same in every process, and differs widely for texts that are alike.
     static func hash(_ text: String) -> UInt64 {

@@ -39,6 +39,8 @@ public struct Roster: Equatable, Sendable {
         public var mark = NodeMark.active
         /// How often the mark was changed.
         public var markCount: UInt64 = 0
+        package var facts = FleetFacts()
+        package var versions = AnnouncedVersions()
 
         /// An active node of which nothing else is known.
         public init(id: NodeID, name: NodeName, address: NodeAddress, incarnation: Incarnation = Incarnation(0)) {
@@ -53,7 +55,11 @@ public struct Roster: Equatable, Sendable {
             if other.incarnation > incarnation || other.incarnation == incarnation && zone == nil && other.zone != nil {
                 (incarnation, address, zone) = (other.incarnation, other.address, other.zone)
                 offeredLevel = other.offeredLevel
+                versions = other.versions
             }
+            // Nodes of release 0.3 pass rows on without the versions.
+            if other.incarnation == incarnation, versions.isEmpty { versions = other.versions }
+            facts.merge(other.facts)
             isUsed = isUsed || other.isUsed
             level = max(level, other.level)
             if other.rank > rank { (mark, markCount) = (other.mark, other.markCount) }
@@ -155,6 +161,10 @@ extension Roster.Node: WireCodable {
         buffer.writeLittle(level.rawValue)
         buffer.writeLittle(mark.rawValue)
         buffer.writeLittle(markCount)
+        guard facts != FleetFacts() || !versions.isEmpty else { return }
+        buffer.writeBool(true)
+        facts.encode(into: &buffer)
+        versions.encode(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -166,5 +176,8 @@ extension Roster.Node: WireCodable {
         level = FormatLevel(try reader.integer())
         mark = try reader.choice("mark of a node")
         markCount = try reader.position(as: "count of marks")
+        guard reader.hasAddedFields() else { return }
+        facts = try FleetFacts(from: &reader)
+        versions = try AnnouncedVersions(from: &reader)
     }
 }

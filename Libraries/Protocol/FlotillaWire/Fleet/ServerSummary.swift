@@ -41,6 +41,12 @@ public struct ServerSummary: Equatable, Sendable {
     public var lastTerm = Term.zero
     /// The last entry that it has applied.
     public var applied = LogIndex.zero
+    /// The intent of its cluster. Only a `ServerPage` carries this and the following.
+    public var intent: Intent?
+    /// On a leader whose cluster lacks voters: how many it has, and what it waits for. Otherwise empty.
+    public var shortage = ""
+    /// Whether its cluster was made from an archive.
+    package var isRestored = false
 
     /// A server of an established cluster, with an empty log.
     public init(

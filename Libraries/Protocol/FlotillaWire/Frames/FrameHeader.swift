@@ -65,7 +65,12 @@ extension ByteBuffer {
     public mutating func writeFrame(
         _ type: FrameType, correlation: UInt64 = 0, _ write: (inout ByteBuffer) -> Void = { _ in }
     ) {
-        let start = beginFrame(type, correlation: correlation)
+        writeFrame(number: type.rawValue, correlation: correlation, write)
+    }
+
+    /// The same for a type that is no case of `FrameType`.
+    package mutating func writeFrame(number: UInt8, correlation: UInt64 = 0, _ write: (inout ByteBuffer) -> Void) {
+        let start = beginFrame(number: number, correlation: correlation)
         write(&self)
         endFrame(from: start)
     }
@@ -74,10 +79,14 @@ extension ByteBuffer {
     ///
     /// - Returns: where the frame starts, for `endFrame`.
     public mutating func beginFrame(_ type: FrameType, correlation: UInt64 = 0) -> Int {
+        beginFrame(number: type.rawValue, correlation: correlation)
+    }
+
+    private mutating func beginFrame(number: UInt8, correlation: UInt64) -> Int {
         let start = writerIndex
         writeWithUnsafeMutableBytes(minimumWritableBytes: FrameHeader.byteCount) { bytes in
             guard let base = bytes.baseAddress else { return 0 }
-            FrameHeader(type: type.rawValue, bodyLength: 0, correlation: correlation).store(to: base)
+            FrameHeader(type: number, bodyLength: 0, correlation: correlation).store(to: base)
             return FrameHeader.byteCount
         }
         return start

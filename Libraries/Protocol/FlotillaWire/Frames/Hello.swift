@@ -85,8 +85,10 @@ public struct Hello: Equatable, Sendable {
     package static let earlyChunksFeature: UInt64 = 2
     /// The feature of clients that don't need the queries of one frame answered from one state.
     package static let separateQueriesFeature: UInt64 = 4
+    /// The feature of nodes that know `HealingMessage`, and the identities of fleets.
+    package static let healingFeature: UInt64 = 8
     /// What a node of this release announces.
-    package static let nodeFeatures = fleetFeature | earlyChunksFeature
+    package static let nodeFeatures = fleetFeature | earlyChunksFeature | healingFeature
 
     public init(role: Role, version: FormatVersion = .wire, features: UInt64 = 0) {
         self.version = version

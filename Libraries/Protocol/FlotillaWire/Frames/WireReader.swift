@@ -185,6 +185,7 @@ public struct WireReader: Sendable {
     /// Reads the name of a cluster and checks it against the rule for names.
     public mutating func clusterName() throws(WireError) -> ClusterName {
         let text = try string()
+        if let catalogue = ClusterName(catalogue: text) { return catalogue }
         do { return try ClusterName(text) } catch { throw WireError(.malformed, error.description) }
     }
 
@@ -192,6 +193,7 @@ public struct WireReader: Sendable {
     public mutating func serverID() throws(WireError) -> ServerID {
         let name = try string()
         let node = try nodeName()
+        if let catalogue = ClusterName(catalogue: name) { return ServerID(cluster: catalogue, node: node) }
         do { return try ServerID(name: name, node: node) } catch { throw WireError(.malformed, error.description) }
     }
 
@@ -211,5 +213,15 @@ public struct WireReader: Sendable {
         var elements: [Element] = []
         for _ in 0..<count { elements.append(try element(&self)) }
         return elements
+    }
+
+    /// Reads a list of values.
+    package mutating func values<Value: WireCodable>(limit: Int) throws(WireError) -> [Value] {
+        try list(limit: limit) { (reader) throws(WireError) -> Value in try Value(from: &reader) }
+    }
+
+    /// Reads a list of identities.
+    mutating func identifiers<Identifier: UniqueIdentifier>(limit: Int) throws(WireError) -> [Identifier] {
+        try list(limit: limit) { (reader) throws(WireError) -> Identifier in try reader.identifier() }
     }
 }

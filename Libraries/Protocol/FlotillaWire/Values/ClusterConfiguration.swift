@@ -31,6 +31,9 @@ public struct Member: Hashable, Sendable {
     }
 
     public var isVoter: Bool { role == .voter }
+
+    /// Whether this is a learner that is to become a voter.
+    package var isPromotable: Bool { if case .promotable = role { true } else { false } }
 }
 
 /// The members of a cluster, from some index of its log on, in the order in which they were added.
@@ -56,6 +59,8 @@ public struct ClusterConfiguration: Hashable, Sendable {
     public var formatLevel = FormatLevel.original
     /// The open move. Both of its servers are members. Needs `FormatLevel.moves`.
     public var move: Move?
+    /// `nil` below `FormatLevel.healing`, and for the private store of one node. Such a cluster counts as pinned.
+    public var intent: Intent?
 
     public init(members: [Member]) { self.members = members }
 
@@ -111,7 +116,7 @@ extension MemberRole: WireCodable {
 }
 
 /// `encode(into:)` and `init(from:)` cover only the members, as releases 0.1 and 0.2 expect them in the middle of a message.
-/// Level and move are additions, which stand at the end of whatever holds the configuration.
+/// Level, move and intent are additions, which stand at the end of whatever holds the configuration.
 extension ClusterConfiguration: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         buffer.writeList(members) { $1.encode(into: &$0) }
@@ -141,20 +146,24 @@ extension ClusterConfiguration {
         encodeAdditions(into: &buffer)
     }
 
-    /// Writes level and move; nothing at the original level.
+    /// Writes level, move and intent; nothing at the original level.
     package func encodeAdditions(into buffer: inout ByteBuffer) {
         guard formatLevel > .original else { return }
         buffer.writeBool(true)
         buffer.writeLittle(formatLevel.rawValue)
         buffer.writeIdentifier(optional: move?.old)
         buffer.writeIdentifier(optional: move?.new)
+        guard let intent else { return }
+        buffer.writeBool(true)
+        intent.encode(into: &buffer)
     }
 
-    /// Reads level and move, if they are there.
+    /// Reads level, move and intent, if they are there.
     package mutating func readAdditions(from reader: inout WireReader) throws(WireError) {
         guard reader.hasAddedFields() else { return }
         formatLevel = FormatLevel(try reader.integer())
         let (old, new): (ServerUID, ServerUID) = (try reader.identifier(), try reader.identifier())
+        if formatLevel >= .healing, reader.hasAddedFields() { intent = try Intent(from: &reader) }
         guard old != .none || new != .none else { return }
         guard old != new, member(old) != nil, member(new) != nil, formatLevel >= .moves else {
             throw WireError(.malformed, "a move from \(old) to \(new), which are not two members")

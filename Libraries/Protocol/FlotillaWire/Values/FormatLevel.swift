@@ -16,8 +16,11 @@ public struct FormatLevel: Hashable, Comparable, Sendable, CustomStringConvertib
     public static let checkedCommands = FormatLevel(1)
     /// A session has a lease of its own, in its first entry and in snapshots. The same level as `moves`.
     public static let sessionLeases = FormatLevel(1)
+    /// A configuration has an `Intent`, the two voters of a move share a seat, and a noop may carry a floor for numbers. The
+    /// fleet has an identity and a catalogue of names.
+    public static let healing = FormatLevel(2)
     /// The highest level that this release knows.
-    public static let highest = moves
+    public static let highest = healing
 
     public static func < (left: FormatLevel, right: FormatLevel) -> Bool { left.rawValue < right.rawValue }
 

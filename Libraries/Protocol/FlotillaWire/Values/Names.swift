@@ -53,6 +53,24 @@ public struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertib
     public static func < (left: ClusterName, right: ClusterName) -> Bool { left.description < right.description }
 }
 
+/// The fleet's catalogue of names is a cluster too. Its name has a slash, so no user's cluster can have it.
+extension ClusterName {
+    private static let cataloguePrefix = "catalogue/"
+
+    package init(catalogue: ClusterID) { description = Self.cataloguePrefix + catalogue.description.suffix(16) }
+
+    /// `nil` for a text that names no catalogue.
+    init?(catalogue text: String) {
+        guard text.utf8.starts(with: Self.cataloguePrefix.utf8),
+            text.utf8.count == Self.cataloguePrefix.utf8.count + 16,
+            UInt64(text.suffix(16), radix: 16) != nil
+        else { return nil }
+        description = text
+    }
+
+    package var isCatalogue: Bool { description.utf8.starts(with: Self.cataloguePrefix.utf8) }
+}
+
 /// The name of a member of a cluster, written `name@node`.
 public struct ServerID: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The name of the server, by convention that of its cluster.

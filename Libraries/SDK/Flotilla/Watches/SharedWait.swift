@@ -49,8 +49,10 @@ final class SharedWait: Sendable {
     /// - Parameter hasFailed: whether all should ask for themselves, since the cluster may be gone.
     func end(at index: LogIndex, hasFailed: Bool) {
         let woken = state.withLock { state in
-            let concernsAll = index > state.index || hasFailed
-            (state.index, state.hasLookout) = (max(state.index, index), false)
+            let concernsAll = index != state.index || hasFailed
+            // The index falls if a shrink has cut the log.
+            state.index = index
+            state.hasLookout = false
             if hasFailed { state.failures += 1 }
             return Array(state.waiters.values.prefix(concernsAll ? .max : 1))
         }

@@ -3,9 +3,39 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient {
-    /// Makes the members on these nodes the voters of the cluster, and removes all others.
+    /// Sets how many voters the cluster should have, and has the fleet manage it. Returns once that is stored. The leader then
+    /// adds and removes members by itself.
     ///
-    /// It changes one member at a time. It adds the missing ones and waits for their votes before it removes any, so the
+    /// - Throws: `FlotillaError` with `unsupported` until the upgrade of its nodes to release 0.4 is finished.
+    public func resize(to voters: Int, timeout: Duration? = nil) async throws {
+        guard (1...Limits.members).contains(voters) else {
+            throw FlotillaError(.invalidArgument, "\(voters) voters, a cluster has 1 to \(Limits.members)")
+        }
+        try await set(Intent(voters: voters, isManaged: true), client.deadline(timeout))
+    }
+
+    private func set(_ intent: Intent, _ deadline: NIODeadline) async throws {
+        do { _ = try await locateForChange(deadline) } catch { throw error.orCancellation }
+        while true {
+            do {
+                let response = try await sendToLeader(deadline, once: true) {
+                    .healing(HealingRequest(.setIntent($0, intent), timeoutMilliseconds: deadline.millisecondsLeft))
+                }
+                guard case .memberChanged = response else { throw response.unexpected }
+                return
+            } catch let error as FlotillaError where error.code == .unsupported {
+                throw FlotillaError(.unsupported, "\(name) records no size before the upgrade of its nodes is finished")
+            } catch let error as FlotillaError
+                where error.code == .clusterChangeNotPermitted && deadline - .now() > .milliseconds(200)
+            {
+                try await client.pause(before: deadline)
+            }
+        }
+    }
+
+    /// Makes the members on these nodes the voters of the cluster, removes all others, and pins the cluster.
+    ///
+    /// It changes one member at a time. It moves members where it can, and adds before it removes, so the
     /// cluster never has fewer voters than before or after. The data of a removed member stays on its node.
     ///
     /// - Parameter timeout: the limit for the whole call, including the time for new members to get the log.
@@ -19,7 +49,8 @@ extension ClusterClient {
         let deadline = client.deadline(timeout)
         var known = try await members(timeout: timeout).configuration
         do {
-            while try await stepOrPause(from: known, to: nodes, deadline) {
+            var moved: Member?
+            while try await stepOrPause(from: known, to: nodes, &moved, deadline) {
                 known = try await members(timeout: client.timeLeft(until: deadline)).configuration
             }
         } catch let error as FlotillaError {
@@ -34,9 +65,10 @@ extension ClusterClient {
     ///
     /// - Returns: `false` if none is left.
     private func stepOrPause(
-        from configuration: ClusterConfiguration, to nodes: [NodeName], _ deadline: NIODeadline
+        from configuration: ClusterConfiguration, to nodes: [NodeName], _ moved: inout Member?, _ deadline: NIODeadline
     ) async throws -> Bool {
-        do { return try await step(from: configuration, to: nodes, deadline) } catch let error as FlotillaError {
+        do { return try await step(from: configuration, to: nodes, &moved, deadline) } catch let error as FlotillaError
+        {
             let passing: [FlotillaError.Code] = [.clusterChangeNotPermitted, .alreadyMember, .unknownMember]
             guard passing.contains(error.code), deadline - .now() > .milliseconds(200) else { throw error }
             try await client.pause(before: deadline)
@@ -46,11 +78,32 @@ extension ClusterClient {
 
     /// Makes the next change.
     ///
+    /// - Parameter moved: the old member of the last move, until its removal is known to be committed.
     /// - Returns: `false` if none is left.
     private func step(
-        from configuration: ClusterConfiguration, to nodes: [NodeName], _ deadline: NIODeadline
+        from configuration: ClusterConfiguration, to nodes: [NodeName], _ moved: inout Member?, _ deadline: NIODeadline
     ) async throws -> Bool {
         let timeout = client.timeLeft(until: deadline)
+        if configuration.isManaged {
+            try await set(Intent(voters: nodes.count, isManaged: false), deadline)
+            return true
+        }
+        if let old = configuration.move.flatMap({ configuration.member($0.old) }) {
+            moved = old
+            throw FlotillaError(.clusterChangeNotPermitted, "\(old.id) is still being moved")
+        }
+        if let old = moved, configuration.member(old.uid) == nil {
+            guard try await confirmRemoval(of: old.uid, from: old.id.node, timeout: timeout) else { return true }
+        }
+        moved = nil
+        let free = nodes.first { node in !configuration.members.contains { $0.id.node == node } }
+        if configuration.formatLevel >= .moves, let free,
+            let old = configuration.voters.first(where: { !nodes.contains($0.id.node) })
+        {
+            moved = old
+            try await moveMember(old.uid, to: free, timeout: timeout)
+            return true
+        }
         for node in nodes {
             guard let member = configuration.members.first(where: { $0.id.node == node }), member.role != .nonVoter
             else {

@@ -75,7 +75,7 @@ extension ClusterClient {
         guard case .done = response else { throw response.unexpected }
     }
 
-    /// Adds a member on a node, or changes the role of the member there.
+    /// Adds a member on a node, or changes the role of the member there. That pins the cluster.
     ///
     /// A promotable member, the default, becomes a voter once it has caught up with the log. A new voter counts for
     /// majorities at once, log or not, so its node must be connected.
@@ -94,8 +94,8 @@ extension ClusterClient {
         try await change(.add(on: node, role), waiting: waiting, timeout: timeout)
     }
 
-    /// Removes a member. A leader that removes itself leads until that is committed. The member's data stays on the
-    /// disk of its node.
+    /// Removes a member, which pins the cluster. A leader that removes itself leads until that is committed. The member's
+    /// data stays on the disk of its node.
     ///
     /// - Parameter waiting: whether to return only once the change is committed, rather than as soon as the leader has
     ///   it in its log. The leader then also waits up to five seconds, or a third of the timeout, for an earlier change
@@ -112,8 +112,8 @@ extension ClusterClient {
     /// Begins to move a member to another node, and returns once the new member is added.
     ///
     /// The leader goes on by itself: it gives the new member its vote once that has applied the log, and then removes the
-    /// old one. `members` shows the open move. The old member's data stays on its node. A move to the member's own node
-    /// cancels its open move.
+    /// old one. `members` shows the open move. In a pinned cluster the old member's data stays on its node. A move to the
+    /// member's own node does what `cancelMove` does.
     ///
     /// - Throws: `FlotillaError`. Nothing was changed: `unknownMember` once the member's removal is committed;
     ///   `alreadyMember` if the node has a member; `clusterChangeNotPermitted` while another change or move is open; `refused`
@@ -129,6 +129,35 @@ extension ClusterClient {
             throw FlotillaError(.unsupported, "\(name) records no moves before the upgrade of its nodes is finished")
         }
         return try await change(.move(member, to: node), waiting: true, timeout: client.timeLeft(until: deadline))
+    }
+
+    /// Cancels the open move of a member, which stays where it is.
+    ///
+    /// - Throws: `FlotillaError` with `unknownMember` if it is no member any more, or `refused` if it is not being moved.
+    public func cancelMove(of member: ServerUID, timeout: Duration? = nil) async throws {
+        let deadline = client.deadline(timeout)
+        guard let old = try await members(timeout: timeout).configuration.member(member) else {
+            throw FlotillaError(.unknownMember, "\(member) is no member of \(name)")
+        }
+        do { try await moveMember(member, to: old.id.node, timeout: client.timeLeft(until: deadline)) } catch let error
+            as FlotillaError where error.code == .alreadyMember
+        {
+            throw FlotillaError(.refused, "\(old.id) is not being moved")
+        }
+    }
+
+    /// Whether the removal of a server is committed. A member list can't show that: it may be uncommitted, or come from a
+    /// deposed leader. So this asks to move the member to its own node, which adds and loses nothing. A leader answers
+    /// `unknownMember` only after a majority has confirmed its leadership.
+    package func confirmRemoval(
+        of member: ServerUID, from node: NodeName, timeout: Duration? = nil
+    ) async throws -> Bool {
+        do { try await moveMember(member, to: node, timeout: timeout) } catch let error as FlotillaError
+            where error.code == .unknownMember
+        {
+            return true
+        }
+        return false
     }
 
     /// Waits until a promotable member has become a voter.

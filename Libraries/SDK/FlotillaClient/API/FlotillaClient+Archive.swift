@@ -146,7 +146,7 @@ extension FlotillaClient {
         let request = ClientRequest.archive(.readLog(server.uid, from: index, timeoutMilliseconds: 0))
         let deadline = NIODeadline.now() + configuration.timeout.timeAmount
         let _: ClientResponse = try await onLoop { core, complete in
-            core.send(request, to: server.address, deadline: deadline, hasTrailingFlag: true, complete: complete)
+            core.send(.flagged(request), to: server.address, deadline: deadline, complete: complete)
         }
     }
 

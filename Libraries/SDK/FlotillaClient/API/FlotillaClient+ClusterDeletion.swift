@@ -35,9 +35,23 @@ extension FlotillaClient {
     /// Turns `unknownCluster` into `unreachable` if the cluster may be on nodes that are silent.
     package func doubting(_ error: FlotillaError, about name: ClusterName) async -> FlotillaError {
         guard error.code == .unknownCluster else { return error }
+        // Without an answer of the catalogue, the nodes decide.
+        if let reason = try? await registeredObstacle(to: name) { return FlotillaError(.unreachable, reason) }
         // Without an answer, nobody knows which disks are silent.
         guard (try? await mayBeOnSilentNodes(name)) ?? true else { return error }
         return FlotillaError(.unreachable, "nobody knows whether there is such a cluster: \(error.message)")
+    }
+
+    /// What the fleet says of a name that only the catalogue has. A deleted cluster stays there for a moment.
+    private func registeredObstacle(to name: ClusterName) async throws -> String? {
+        let (deadline, end) = (NIODeadline.now() + .seconds(2), NIODeadline.now() + .milliseconds(500))
+        while case .search(let search)? = try await askAnyNode(.findCluster(name, size: 0), deadline),
+            search.isRegistered
+        {
+            guard .now() < end else { return search.obstacle }
+            try await pause(before: deadline)
+        }
+        return nil
     }
 
     private func mayBeOnSilentNodes(_ name: ClusterName) async throws -> Bool {

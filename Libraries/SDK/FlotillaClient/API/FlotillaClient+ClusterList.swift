@@ -46,6 +46,11 @@ extension FlotillaClient {
             case lost
         }
 
+        /// How many voters a cluster has and what it waits for, if its leader says that it has too few.
+        public func shortage(of cluster: ClusterID) -> String? {
+            servers[cluster]?.first { $0.state == .leading && !$0.shortage.isEmpty }?.shortage
+        }
+
         /// What the nodes that have answered have of a cluster in the list.
         public func presence(of cluster: ClusterID) -> Presence {
             let states = Set(servers[cluster, default: []].map(\.state))

@@ -15,8 +15,8 @@ extension FlotillaClient {
     ///   - settings: the encoded configuration of the state machine.
     ///   - size: how many members the cluster gets, 1 to 15.
     /// - Throws: `FlotillaError` with `clusterExists` if a node holds the name; `refused` if the fleet has too few nodes;
-    ///   `unreachable` if so many nodes are silent that they could have a majority of such a cluster, or if a configured
-    ///   node was never met. Otherwise as the call that names the nodes.
+    ///   `unreachable` if a cluster of the name exists on nodes that are silent, or if the catalogue of names does not
+    ///   answer. Otherwise as the call that names the nodes.
     public func startCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), size: Int, timeout: Duration? = nil
     ) async throws -> ClusterStarted {
@@ -40,7 +40,7 @@ extension FlotillaClient {
     ///
     /// - Parameters:
     ///   - nodes: the nodes of a new cluster; empty for those that the fleet chooses.
-    ///   - size: how many it chooses, if it has that many.
+    ///   - size: how many it chooses. With fewer nodes, the cluster grows as nodes join.
     /// - Returns: the name of the cluster's state machine.
     package func findOrStartCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), on nodes: [NodeName], size: Int,
@@ -57,7 +57,8 @@ extension FlotillaClient {
             do {
                 _ = try await startCluster(
                     name, machine: machine, settings: settings, on: nodes.isEmpty ? search.proposal : nodes,
-                    up: search.nodesUp, nodes.isEmpty ? .chosen : .named, deadline)
+                    up: search.nodesUp, intent: nodes.isEmpty ? Intent(voters: size, isManaged: true) : nil,
+                    nodes.isEmpty ? .chosen : .named, deadline)
                 return machine
             } catch let error as FlotillaError {
                 // Somebody else may be starting it at the same time.
@@ -84,15 +85,52 @@ extension FlotillaClient {
     private func settledSearch(for name: ClusterName, size: Int?, _ deadline: NIODeadline) async throws -> ClusterSearch
     {
         while true {
-            let search = try await search(for: name, size: size, deadline)
+            let (search, doubt) = try await searchOwnFleet(for: name, size: size, deadline)
             if let holder = search.holder {
                 if holder.isAlive || holder.state == .lost || !hasTime(until: deadline) { return search }
             } else {
-                if search.obstacle.isEmpty || size == nil { return search }
-                guard hasTime(until: deadline) else { throw FlotillaError(.unreachable, search.obstacle) }
+                let obstacle = doubt ?? (size != nil || search.isRegistered ? search.obstacle : "")
+                if obstacle.isEmpty { return search }
+                guard hasTime(until: deadline) else { throw FlotillaError(.unreachable, obstacle) }
             }
             try await pause(before: deadline)
         }
+    }
+
+    /// A node without peers that has lost its disk looks like a new fleet. So it is believed only if all endpoints say the same.
+    ///
+    /// - Returns: also why no cluster may be started, whatever the search says.
+    private func searchOwnFleet(
+        for name: ClusterName, size: Int?, _ deadline: NIODeadline
+    ) async throws -> (ClusterSearch, doubt: String?) {
+        let fleet = companion("fleet") { KnownFleet() }
+        let first = try await search(for: name, size: size, deadline)
+        if fleet.admits(first) && !first.isFromBlankNode || first.holder != nil { return (first, nil) }
+        let request = FleetRequest.findCluster(name, size: UInt8(clamping: size ?? Limits.members))
+        let limit = NIODeadline.now() + min(.seconds(2), .nanoseconds((deadline - .now()).nanoseconds / 2))
+        let addresses = try await endpoints()
+        let answers = await withTaskGroup(of: (NodeAddress, ClientResponse?).self) { group in
+            // Any error leaves the question open.
+            for address in addresses { group.addTask { (address, try? await self.ask(request, at: address, limit)) } }
+            return await group.reduce(into: [NodeAddress: ClientResponse]()) { $0[$1.0] = $1.1 }
+        }
+        for case .fleet(.search(let other))? in addresses.map({ answers[$0] })
+        where !other.isFromBlankNode && fleet.admits(other) {
+            return (other, nil)
+        }
+        let unknown = "nobody knows whether there is a cluster \(name) already"
+        guard fleet.admits(first) else {
+            return (
+                first,
+                "\(unknown): no node answers for the fleet that this client has used. To use another one, restart it"
+            )
+        }
+        let silent = addresses.filter { answers[$0] == nil }.map(\.description).joined(separator: ", ")
+        return (
+            first,
+            silent.isEmpty
+                ? nil : "\(unknown): only empty nodes without peers answer, and these endpoints don't: \(silent)"
+        )
     }
 
     /// Has a node ask the others who holds a name. Nodes of earlier releases are asked by the client.

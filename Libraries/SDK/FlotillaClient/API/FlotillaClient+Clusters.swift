@@ -6,7 +6,8 @@ extension FlotillaClient {
     /// Starts a cluster with one member on each of the given nodes, and returns once it has a leader. The client
     /// repeats the request if it fails; the cluster is still started only once.
     ///
-    /// It fails if any node that answers has a cluster of this name. Nodes that don't answer are only reported.
+    /// The cluster is pinned to these nodes. The call fails if the name is in the catalogue, or on any node that answers. If the
+    /// catalogue or some nodes don't answer, it goes ahead.
     ///
     /// - Parameters:
     ///   - machine: the name of the state machine, as registered at the nodes.
@@ -28,7 +29,8 @@ extension FlotillaClient {
     ///   - cluster: the identity of a start that is to go on; `nil` for a new one.
     func startCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer, on nodes: [NodeName], up: [NodeName] = [],
-        resuming cluster: ClusterID? = nil, _ mode: ClientRequest.StartCluster.Mode, _ deadline: NIODeadline
+        resuming cluster: ClusterID? = nil, intent: Intent? = nil, _ mode: ClientRequest.StartCluster.Mode,
+        _ deadline: NIODeadline
     ) async throws -> ClusterStarted {
         guard !nodes.isEmpty, nodes.count <= Limits.members else {
             throw FlotillaError(
@@ -47,6 +49,7 @@ extension FlotillaClient {
             machineConfiguration: settings,
             nodes: nodes, timeoutMilliseconds: 0)
         request.mode = mode
+        request.intent = intent
         let able = nodes.filter(up.contains)
         var mayRun = false
         do { return try await start(request, by: able.isEmpty ? nodes : able, deadline, mayRun: &mayRun) } catch {
@@ -63,10 +66,10 @@ extension FlotillaClient {
     ) async throws -> ClusterStarted {
         var request = request
         let nodes = request.nodes
-        // The asked node has its own member elected, so different nodes are asked for different clusters. For the same
-        // name it is the same node, since only that one knows the outcome of an earlier request.
-        var turn = request.name.description.utf8.reduce(0) { ($0 &* 31 &+ Int($1)) & 0xffff }
-        let members = coordinators.sorted()
+        // The asked node has its own member elected, so it is the one that should lead. For the same name it is the same node,
+        // which also knows the outcome of an earlier request.
+        var turn = 0
+        let members = coordinators.map { (Placement.rank(of: $0, for: request.name), $0) }.sorted(by: <).map(\.1)
         while true {
             let wanted = members[turn % members.count]
             let connected = try await reachableNodes(deadline, wanting: wanted)

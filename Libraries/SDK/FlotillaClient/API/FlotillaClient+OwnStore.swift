@@ -34,26 +34,11 @@ extension FlotillaClient {
         }
     }
 
-    /// Finds out whether the store has a leader, and its member on a node has its vote and applies entries.
+    /// Waits a moment until the store has a leader, and the node at an address is ready and has caught up in the store.
     ///
-    /// - Parameter target: the leader's last entry, which the member must apply. It is set by the first call in each term,
-    ///   so that a member can reach it while commands keep coming.
-    /// - Returns: what is missing; `nil` if nothing is, or if the member was removed and nothing more can be expected of it.
-    package func obstacleToServing(
-        _ store: ClusterName, at address: NodeAddress, target: inout AppliedEntry?
-    ) async throws -> String? {
-        let list = try await cluster(store, of: Counter.self).members(timeout: .seconds(1))
-        let servers = try await inspect(store, at: address, deadline(nil))?.servers ?? []
-        guard let own = servers.first(where: { $0.state != .lost }) else { return "this node has no member yet" }
-        if own.state == .removed { return nil }
-        guard own.state == .leading || own.state == .running else { return "\(own.id) applies no entries" }
-        guard let role = list.configuration.member(own.uid)?.role, role == .voter || role == .nonVoter else {
-            target = nil
-            return "\(own.id) has no vote yet"
-        }
-        let last = AppliedEntry(index: (list.next.max() ?? LogIndex(1)).previous, term: list.term)
-        let needed = target.flatMap { $0.term == list.term ? $0 : nil } ?? last
-        target = needed
-        return own.applied >= needed.index ? nil : "\(own.id) is catching up"
+    /// - Throws: `FlotillaError` with what is missing.
+    package func checkServing(_ store: ClusterName, at address: NodeAddress) async throws {
+        _ = try await cluster(store, of: Counter.self).members(timeout: .seconds(1))
+        try await perform(.awaitReadiness(store: store), at: address, .now() + .seconds(1))
     }
 }

@@ -107,7 +107,8 @@ extension FlotillaClient {
     /// that are in it take effect. None of the other members may ever run again: delete their servers, or their disks.
     ///
     /// - Throws: `FlotillaError` with `unknownServer` or `unknownCluster` if its node does not run such a server,
-    ///   `halted` if its state machine has failed, or `unreachable` if its node can't be reached.
+    ///   `refused` if the server still sees a leader or a majority after some seconds, `halted` if its state machine has failed,
+    ///   or `unreachable` if its node can't be reached.
     public func shrinkCluster(to server: ServerID, timeout: Duration? = nil) async throws {
         try await control(server, .shrink, timeout)
     }
@@ -115,6 +116,18 @@ extension FlotillaClient {
     /// As `shrinkCluster(to:timeout:)`, for the server with an identity only.
     public func shrinkCluster(to server: ServerID, uid: ServerUID, timeout: Duration? = nil) async throws {
         try await control(server, uid: uid, .shrink, timeout)
+    }
+
+    /// As `shrinkCluster(to:timeout:)`, even if the server sees a leader or a majority.
+    public func forceShrinkCluster(to server: ServerID, timeout: Duration? = nil) async throws {
+        let (deadline, name) = (deadline(timeout), try ClusterName(server.name))
+        let address = try await address(of: server.node, deadline)
+        let uid = try await chosenServer(server, at: address, deadline)
+        do { try await perform(.forceShrink(name, uid), at: address, of: server.node, deadline) } catch {
+            guard error.code == .unsupported else { throw error.treatingTimeoutAsUnknown }
+            // Nodes of earlier releases refuse no shrink.
+            try await control(server, uid: uid, .shrink, timeLeft(until: deadline))
+        }
     }
 
     /// Removes a member from its cluster, and stops its server once that is committed. The server's data stays on its
@@ -214,6 +227,8 @@ extension FlotillaClient {
         let cluster = try ClusterName(server.name)
         let address = try await address(of: server.node, deadline)
         let uid = if let uid { uid as ServerUID? } else { try await chosenServer(server, at: address, deadline) }
+        // A node takes a moment to notice that the other members are gone.
+        let noticed = min(.now() + .seconds(3), deadline - .milliseconds(500))
         while true {
             let time = deadline.millisecondsLeft
             do throws(FlotillaError) {
@@ -229,7 +244,8 @@ extension FlotillaClient {
                 return
             } catch {
                 // `busy` means that nothing was done yet and that it will be possible in a moment.
-                guard error.code == .busy, deadline > .now() else { throw error.treatingTimeoutAsUnknown }
+                let isEarly = action == .shrink && error.code == .refused && .now() < noticed
+                guard error.code == .busy || isEarly, deadline > .now() else { throw error.treatingTimeoutAsUnknown }
             }
             try await pause(before: deadline)
         }

@@ -3,24 +3,37 @@ import NIOCore
 
 /// A request that waits to be sent or answered.
 struct PendingRequest {
-    var request: ClientRequest
+    var request: NodeRequest
     /// The node that must answer; `nil` for any node at the address.
     var node: NodeName?
     var deadline: NIODeadline
-    /// A flag behind the request, which nodes of earlier releases ignore.
-    var hasTrailingFlag = false
     var complete: (Result<ClientResponse, FlotillaError>) -> Void
+}
+
+extension PendingRequest {
+    init(
+        request: ClientRequest, deadline: NIODeadline,
+        complete: @escaping (Result<ClientResponse, FlotillaError>) -> Void
+    ) {
+        self.init(request: .plain(request), node: nil, deadline: deadline, complete: complete)
+    }
 }
 
 extension ClientCore {
     /// Sends a request to a node, as soon as it is connected.
     func send(
         _ request: ClientRequest, to address: NodeAddress, node: NodeName? = nil, deadline: NIODeadline,
-        hasTrailingFlag: Bool = false,
+        complete: @escaping (Result<ClientResponse, FlotillaError>) -> Void
+    ) {
+        send(.plain(request), to: address, node: node, deadline: deadline, complete: complete)
+    }
+
+    func send(
+        _ request: NodeRequest, to address: NodeAddress, node: NodeName? = nil, deadline: NIODeadline,
         complete: @escaping (Result<ClientResponse, FlotillaError>) -> Void
     ) {
         let pending = PendingRequest(
-            request: request, node: node, deadline: deadline, hasTrailingFlag: hasTrailingFlag, complete: complete)
+            request: request, node: node, deadline: deadline, complete: complete)
         guard !isShutDown else {
             complete(.failure(FlotillaError(.shuttingDown, "the client was shut down")))
             return

@@ -76,6 +76,12 @@ extension FlotillaClient {
     func send(
         _ request: ClientRequest, to address: NodeAddress, of node: NodeName? = nil, _ deadline: NIODeadline
     ) async throws(FlotillaError) -> ClientResponse {
+        try await send(.plain(request), to: address, of: node, deadline)
+    }
+
+    func send(
+        _ request: NodeRequest, to address: NodeAddress, of node: NodeName? = nil, _ deadline: NIODeadline
+    ) async throws(FlotillaError) -> ClientResponse {
         try await onLoop { core, complete in
             core.send(request, to: address, node: node, deadline: deadline, complete: complete)
         }

@@ -111,10 +111,7 @@ final class NodeConnection: ChannelInboundHandler {
         nextCorrelation += 1
         requests[correlation] = pending
         var buffer = ByteBuffer()
-        buffer.writeFrame(pending.request.frameType, correlation: correlation) { buffer in
-            pending.request.encodeBody(into: &buffer)
-            if pending.hasTrailingFlag { buffer.writeBool(true) }
-        }
+        pending.request.writeFrame(correlation: correlation, into: &buffer)
         write(buffer)
         flush()
     }

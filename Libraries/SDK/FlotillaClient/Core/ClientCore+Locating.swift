@@ -148,7 +148,10 @@ extension ClientCore {
             cluster.addressesRefusing.insert(address)
             // A node may have another access file than the others, at least for a moment.
             if candidates(for: cluster).allSatisfy({ saysNothing($0, of: cluster) }) { fail(cluster, error) }
-        case .failure(let error) where error.code == .noLeader: cluster.hasMemberWithoutLeader = true
+        case .failure(let error) where error.code == .noLeader:
+            cluster.hasMemberWithoutLeader = true
+            // That server may be left over from a cluster that has moved to other nodes.
+            if !isOwnStore(cluster), !cluster.asksAllNodes { askAllNodes(cluster) }
         case .failure(let error):
             cluster.addressesDisowning.insert(address)
             if error.code == .unknownCluster { noteNoMember(of: cluster, at: address) }

@@ -59,7 +59,8 @@ extension ClientCore {
         guard let connection = link(former.address, lane: 0).connection else { return }
         let error = FlotillaError(.notLeader, "another member leads by now")
         let numbers = connection.requests.compactMap { number, pending -> UInt64? in
-            switch pending.request {
+            guard case .plain(let request) = pending.request else { return nil }
+            return switch request {
             case .keepSessions(former.uid, _), .openSession(former.uid, _, _),
                 .openSessionWithLease(former.uid, _, _, _):
                 number

@@ -13,6 +13,13 @@ extension ClusterClient {
         _ deadline: NIODeadline, once: Bool = false, isQuick: Bool = false,
         _ request: @Sendable (ServerUID) -> ClientRequest
     ) async throws -> ClientResponse {
+        try await sendToLeader(deadline, once: once, isQuick: isQuick) { .plain(request($0)) }
+    }
+
+    func sendToLeader(
+        _ deadline: NIODeadline, once: Bool = false, isQuick: Bool = false,
+        _ request: @Sendable (ServerUID) -> NodeRequest
+    ) async throws -> ClientResponse {
         var patience = client.configuration.suspicionTimeout.timeAmount
         while true {
             let located: Located

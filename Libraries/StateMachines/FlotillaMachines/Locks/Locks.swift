@@ -145,6 +145,11 @@ public struct Locks: StateMachine {
         }
     }
 
+    /// Raises the next token. Version 0 has no tokens but the indexes of grants.
+    public mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext) {
+        if context.machineVersion > 0 { raisedToken = max(raisedToken, LogIndex(floor)) }
+    }
+
     /// Monitors the sessions, and tells the holders again: the previous leader's messages may be lost.
     public func entered(_ role: MachineRole, effects: inout Effects) {
         guard role == .leader else { return }

@@ -160,6 +160,9 @@ public struct Queue: StateMachine {
         deliverReady(at: context, &effects)
     }
 
+    /// Raises the number of the next message.
+    public mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext) { lastID = max(lastID, floor) }
+
     /// Monitors the consumers, and sends them all messages that they hold again: the previous leader's may be lost. Sets
     /// the timer again, which ended with that leader.
     public func entered(_ role: MachineRole, effects: inout Effects) {

@@ -73,6 +73,12 @@ public struct Tree: StateMachine, MachineWithScans {
         finishEntry(after: before, at: context.time, &effects)
     }
 
+    /// Raises the revision, which drops the history.
+    public mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext) {
+        // It is refused only if the revision is higher already.
+        try? raiseRevision(to: Int64(clamping: floor))
+    }
+
     public func entered(_ role: MachineRole, effects: inout Effects) {
         guard role == .leader else { return }
         if leases.isTimerSet { Leases.setTimer(&effects) }

@@ -34,6 +34,8 @@ struct RestoreCommand: ControlCommand {
     var toTime: String?
     @Option(help: "The name of the new cluster.") var cluster: String
     @Option(help: "The nodes that are to have a member, separated by commas.") var members: String
+    @Flag(help: "Raise a tree's revision above all that it may have had. That drops its history. Gateways need it.")
+    var raise = false
     @OptionGroup var archive: ArchiveOptions
 
     private struct View: Encodable {
@@ -110,6 +112,7 @@ struct RestoreCommand: ControlCommand {
         do {
             let last = try await Restoration(
                 client: client, source: source, name: try ClusterName(cluster), nodes: try nodes(),
+                raisesRevision: raise,
                 report: { context.errors.line($0) }
             ).run()
             await client.shutdown()

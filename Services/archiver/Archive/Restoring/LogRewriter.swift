@@ -68,10 +68,14 @@ struct LogRewriter {
     }
 
     /// Returns a new noop entry that follows `last`.
-    mutating func noop() -> ByteBuffer {
+    ///
+    /// - Parameter floor: what the machine raises its numbers to.
+    mutating func noop(floor: UInt64? = nil) -> ByteBuffer {
         let place = (index: last.index.next, term: last.term, time: last.time)
         var entry = ByteBuffer()
-        entry.writeEntry(.noop, noopBody, at: place.index, place.term, time: place.time)
+        var body = noopBody
+        if let floor { body.writeLittle(floor) }
+        entry.writeEntry(.noop, body, at: place.index, place.term, time: place.time)
         added += 1
         last = place
         return entry
@@ -81,9 +85,14 @@ struct LogRewriter {
     var lastOfOld: LogIndex { LogIndex(last.index.rawValue - added) }
 
     /// The entry that ends a restoration: it gives the new cluster's only member a vote.
-    func ending(with member: Member) -> ByteBuffer {
+    ///
+    /// - Parameter intent: `nil` unless the fleet has format level 2.
+    func ending(with member: Member, intent: Intent? = nil) -> ByteBuffer {
         var body = ByteBuffer()
-        ClusterConfiguration(members: [member]).encode(into: &body)
+        var configuration = ClusterConfiguration(members: [member])
+        configuration.formatLevel = intent == nil ? .original : .healing
+        configuration.intent = intent
+        configuration.encodeWhole(into: &body)
         var entry = ByteBuffer()
         entry.writeEntry(.configuration, body, at: last.index.next, last.term, time: last.time)
         return entry

@@ -20,6 +20,8 @@ struct Restoration {
     let source: any RestoreSource
     let name: ClusterName
     let nodes: [NodeName]
+    /// Whether a tree gets a floor for its revisions too, which drops its history.
+    var raisesRevision = false
     /// Reports progress.
     let report: (String) -> Void
     private var retrying: Retrying { Retrying(report: report) }
@@ -33,6 +35,7 @@ struct Restoration {
     ///   what remains on the nodes.
     func run() async throws -> End {
         try await checkNodes()
+        let hasFloors = try await checkFloors()
         report("verifying \(source.label)")
         let snapshot = try await source.snapshot == nil ? nil : source.readSnapshot { _, _ in }
         var rewriter = LogRewriter(
@@ -48,11 +51,17 @@ struct Restoration {
         do {
             try await make(place, cluster)
             try await fill(place, member, of: cluster, snapshot, &rewriter)
+            if hasFloors, source.machine != Tree.registryName || raisesRevision {
+                try await append(rewriter.noop(floor: Self.floor), through: rewriter.last.index, to: place)
+            }
         } catch {
             throw await delete(place, after: error)
         }
         // From here on the server may lead and accept writes, so it is never deleted, whatever fails.
-        do { try await end(place, member, rewriter) } catch {
+        do {
+            try await end(
+                place, member, rewriter, intent: hasFloors ? Intent(voters: nodes.count, isManaged: false) : nil)
+        } catch {
             throw RestoreFailure(
                 cause: error,
                 advice: """
@@ -92,6 +101,21 @@ struct Restoration {
                 )
             }
         }
+    }
+
+    /// The time in microseconds. The old cluster may have given out any number after the backup, but none as high as this.
+    private static var floor: UInt64 { UInt64(max(0, Date().timeIntervalSince1970 * 1_000_000)) }
+
+    /// Whether all nodes know floors for numbers.
+    private func checkFloors() async throws -> Bool {
+        let roster = try await client.roster(timeout: .seconds(10))
+        let hasFloors = nodes.allSatisfy { roster?.currentDisk(of: $0)?.level ?? .original >= .healing }
+        guard hasFloors || !raisesRevision else {
+            throw FlotillaError(
+                .unsupported,
+                "nothing was restored: --raise needs the upgrade of all nodes to be finished (flotilla upgrade finish)")
+        }
+        return hasFloors
     }
 
     /// Deletes the partly restored server. It matches by UID, because another server may have taken the name meanwhile.
@@ -146,13 +170,13 @@ struct Restoration {
     /// The settings of the new cluster's machine. Locks get a floor for their tokens, since the old cluster may have granted
     /// any number after the backup. The floor is the time in microseconds, which rises faster than tokens do.
     private func settings() -> ByteBuffer {
-        if source.machine == Tree.registryName {
+        if source.machine == Tree.registryName, !raisesRevision {
             report(
-                "the tree goes on at its archived revision; `flotilla history --raise` keeps revisions from being used twice"
+                "the tree goes on at its archived revision; `restore --raise` or `flotilla history --raise` keeps revisions from being used twice"
             )
         }
         guard source.machine == Locks.registryName else { return source.machineConfiguration }
-        let floor = LogIndex(UInt64(max(0, Date().timeIntervalSince1970 * 1_000_000)))
+        let floor = LogIndex(Self.floor)
         report("tokens of locks begin at \(floor), if the cluster runs version 1 of the machine")
         var bytes = ByteBuffer()
         Locks.Settings(tokenFloor: floor).encode(into: &bytes)
@@ -213,10 +237,10 @@ struct Restoration {
     }
 
     /// Gives the first member its vote, and waits until it leads.
-    private func end(_ place: ServerPlace, _ member: Member, _ rewriter: LogRewriter) async throws {
+    private func end(_ place: ServerPlace, _ member: Member, _ rewriter: LogRewriter, intent: Intent?) async throws {
         var voter = member
         voter.role = .voter
-        try await append(rewriter.ending(with: voter), through: rewriter.last.index.next, to: place)
+        try await append(rewriter.ending(with: voter, intent: intent), through: rewriter.last.index.next, to: place)
         try await retrying.run("\(place.id) to lead") {
             _ = try await client.cluster(name, of: Counter.self).location(waiting: true, timeout: Self.patience)
         }

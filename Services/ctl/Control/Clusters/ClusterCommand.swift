@@ -8,16 +8,16 @@ import Synchronization
 
 struct ClusterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "cluster", abstract: "Starts, lists and deletes clusters.",
-        subcommands: [Start.self, List.self, DeleteClusterCommand.self])
+        commandName: "cluster", abstract: "Starts, lists, resizes and deletes clusters.",
+        subcommands: [Start.self, List.self, ResizeCommand.self, DeleteClusterCommand.self, ForgetClusterCommand.self])
 
     struct Start: ControlCommand {
         static let configuration = CommandConfiguration(
             abstract: "Starts a cluster and waits until it has a leader.",
             discussion: """
-                It fails if any node that answers has a cluster of this name. Without --members the fleet chooses nodes: those \
-                that are up, in as many zones as possible. Then it also fails while so many nodes are silent that they could \
-                have a majority of such a cluster.
+                It fails if the fleet has a cluster of this name, even on nodes that are down. Without --members the fleet \
+                chooses nodes that are up, in as many zones as possible, and manages the cluster from then on. With --members \
+                the cluster is pinned, and starts even while the catalogue of names has no leader.
                 """)
 
         @Argument(help: "The cluster's name.") var name: String
@@ -122,7 +122,8 @@ struct ClusterCommand: ParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Lists the clusters of all nodes: name, machine, leader, members.",
             discussion: """
-                A cluster without a running member is marked stopped, lost or removed. Clusters that share a name are \
+                A cluster with too few voters is marked short, with what it waits for. \
+                One without a running member is marked stopped, lost or removed. Clusters that share a name are \
                 named on standard error. Exits with 5 when a node did not answer: clusters that only this node hosts are missing. With a single \
                 endpoint on this host, as health checks have it, that is only a warning.
                 """)
@@ -132,12 +133,14 @@ struct ClusterCommand: ParsableCommand {
         func execute(_ context: ControlContext) async throws {
             let list = try await global.withClient(context) { try await $0.clusterList() }
             if global.output == .json {
-                try context.json(list.clusters.map { ClusterView($0, list.presence(of: $0.id)) })
+                try context.json(list.clusters.map { ClusterView($0, in: list) })
             } else {
                 for cluster in list.clusters {
                     let members = cluster.members.map(\.description).joined(separator: ",")
                     let presence = list.presence(of: cluster.id)
-                    let note = presence == .running ? "" : "\t\(presence)"
+                    let note =
+                        presence == .running
+                        ? list.shortage(of: cluster.id).map { "\tshort: \($0)" } ?? "" : "\t\(presence)"
                     context.output.line(
                         "\(cluster.name)\t\(cluster.machine)\t\(cluster.leader.text)\t\(members)\(note)")
                 }

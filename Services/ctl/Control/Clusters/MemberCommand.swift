@@ -6,8 +6,8 @@ import FlotillaWire
 
 struct MemberCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "member", abstract: "Lists, adds and removes the members of a cluster.",
-        subcommands: [List.self, Add.self, Remove.self])
+        commandName: "member", abstract: "Lists, adds, moves and removes the members of a cluster.",
+        subcommands: [List.self, Add.self, Move.self, Remove.self])
 
     struct List: ControlCommand {
         static let configuration = CommandConfiguration(
@@ -39,7 +39,8 @@ struct MemberCommand: ParsableCommand {
             abstract: "Adds a member, or gives the one that is there another role.",
             discussion: """
                 The new member gets the log first and votes as soon as it has it; the command waits for that. With \
-                --non-voter it never votes. With --voter a member that its node refuses is taken out again.
+                --non-voter it never votes. With --voter a member that its node refuses is taken out again. The cluster is \
+                pinned afterwards, as after 'remove': the fleet no longer moves its members.
                 """)
 
         @Argument(help: ArgumentHelp("The member, by its cluster and its node.", valueName: "cluster@node"))

@@ -20,34 +20,85 @@ struct ShrinkCommand: ControlCommand {
     /// How long a leader may take to notice that it has lost its majority.
     private static let stepDownTime = Duration.seconds(4)
 
-    @OptionGroup var target: ServerCommand.Target
+    @Argument(help: ArgumentHelp("The server, by its cluster and its node.", valueName: "cluster@node")) var server:
+        String?
+    @Flag(help: "Shrink each cluster that has lost its majority, to the survivor with the latest log.") var all = false
     @Flag(help: "Do it.") var yes = false
     @Flag(help: "Do it although the cluster may live, or another survivor has more.") var force = false
     @OptionGroup var global: GlobalOptions
 
+    func validate() throws {
+        guard all == (server == nil) else { throw ValidationError("give either a server or --all") }
+        if all, force { throw ValidationError("--all and --force exclude each other") }
+        do { _ = try server.map { try ServerID($0) } } catch { throw ValidationError("\(error)") }
+    }
+
     func execute(_ context: ControlContext) async throws {
-        let server = try await global.server(target.server, context)
-        try await global.withClient(context) { client in
-            guard !yes || !force else { return try await client.shrinkCluster(to: server) }
+        guard let typed = server else {
+            return try await global.withClient(context) { try await shrinkAll($0, context) }
+        }
+        let server = try await global.server(typed, context)
+        try await global.withClient(context, about: server.name) { client in
+            guard !yes || !force else { return try await client.forceShrinkCluster(to: server) }
             let survivors = try await survivors(server, client)
-            guard yes else { return explain(survivors, context) }
-            if let objection = survivors.objection {
-                throw ControlFailure(
-                    ControlFailure.refused, "nothing was done: \(objection). To shrink anyway, add --force")
-            }
-            try await client.shrinkCluster(to: server, uid: survivors.chosen.uid)
-            do { try await checkIsAlone(survivors, client) } catch let error as FlotillaError {
-                throw ControlFailure(error).following("\(server) is made the only member")
-            }
+            if yes { try await shrink(survivors, client) } else { explain(survivors, context) }
         }
         if yes { try context.show("alone", server, as: global.output) }
+    }
+
+    /// Throws if anything speaks against it. Without `--yes` that is all.
+    private func shrink(_ survivors: Survivors, _ client: FlotillaClient) async throws {
+        if let objection = survivors.objection {
+            throw ControlFailure(
+                ControlFailure.refused, "nothing was done: \(objection). To shrink anyway, add --force")
+        }
+        guard yes else { return }
+        try await client.shrinkCluster(to: survivors.chosen.id, uid: survivors.chosen.uid)
+        do { try await checkIsAlone(survivors, client) } catch let error as FlotillaError {
+            throw ControlFailure(error).following("\(survivors.chosen.id) is made the only member")
+        }
+    }
+
+    private func shrinkAll(_ client: FlotillaClient, _ context: ControlContext) async throws {
+        let list = try await client.clusterList()
+        let stuck = list.clusters.filter { cluster in
+            list.presence(of: cluster.id) == .running
+                && list.servers[cluster.id]?.contains { $0.state == .leading } != true
+        }
+        let byName = Dictionary(grouping: stuck, by: \.name)
+        let results = try await EachCluster(stuck.map(\.name)) { name in
+            let servers = byName[name, default: []].flatMap { list.servers[$0.id] ?? [] }.filter(\.isAlive)
+            guard byName[name]?.count == 1,
+                let best = servers.max(by: { ($0.lastTerm, $0.lastIndex) < ($1.lastTerm, $1.lastIndex) })
+            else {
+                throw ControlFailure(ControlFailure.refused, "no survivor can be chosen for it; name one")
+            }
+            try await shrink(try await survivors(best.id, client), client)
+            return best.id.description
+        }
+        if global.output == .json {
+            try context.json([yes ? "alone" : "would_be_alone": results.done])
+        } else {
+            for server in results.done { context.output.line("\(yes ? "alone" : "would be alone:") \(server)") }
+            if stuck.isEmpty { context.output.line("each cluster that can be seen has a leader") }
+        }
+        if !results.done.isEmpty {
+            context.errors.line(
+                yes
+                    ? "flotilla: to have them grow again: flotilla cluster resize --short"
+                    : "\(Self.warning) Nothing was done: add --yes to do it.")
+        }
+        if !list.silent.isEmpty {
+            context.errors.line("flotilla: clusters that only the silent nodes have must be restored")
+        }
+        try results.check(yes ? "shrunk" : "can be shrunk")
     }
 
     private func survivors(_ server: ServerID, _ client: FlotillaClient) async throws -> Survivors {
         let end = ContinuousClock.now + Self.stepDownTime
         while true {
             let survivors = try await Survivors(choosing: server, of: global.id, client)
-            guard survivors.leader != nil, !survivors.areMajority, .now < end else { return survivors }
+            guard survivors.isLed, !survivors.areMajority, .now < end else { return survivors }
             // Pause before asking again.
             try await Task.sleep(for: .milliseconds(100))
         }

@@ -19,6 +19,9 @@ struct Survivors {
 
     var leader: Survivor? { all.first(where: \.isLeader) }
 
+    /// Whether any server leads or knows a leader.
+    var isLed: Bool { all.contains { $0.leader != nil } }
+
     /// The members whose nodes do not answer.
     var silent: [ServerID] { best.members.filter { !answered.contains($0.node) } }
 
@@ -35,6 +38,9 @@ struct Survivors {
         // The same command may be repeated.
         if chosen.voters == 1, chosen.isLeader { return nil }
         if let leader { return "\(leader.id) leads the cluster" }
+        if let follower = all.first(where: { $0.leader.map { !answered.contains($0.node) } ?? false }) {
+            return "\(follower.id) follows the leader \(follower.leader.text), which is only unreachable from here"
+        }
         if areMajority, best.voters > 1 {
             return "a majority answers, and can elect a leader: "
                 + all.map { "\($0.id) (\($0.state))" }.joined(separator: ", ")

@@ -108,14 +108,23 @@ extension FleetState.Cluster {
     /// Whether a node that has answered has a server of this cluster that is neither lost nor removed.
     var hasMemberServer: Bool { servers.values.contains { $0.state != "lost" && $0.state != "removed" } }
 
+    /// The nodes of the voters, and those of the non-voters. Each group is spread over zones on its own.
+    var groups: [[NodeName]] {
+        [false, true].map { isNonVoter in
+            members.map(\.node).filter { (servers[$0]?.state == "nonVoter") == isNonVoter }
+        }
+    }
+
     func hasMember(on node: NodeName) -> Bool { members.contains { $0.node == node } }
 }
 
 extension NodeOverview {
     var willingness: Willingness {
-        func isSet(_ name: String) -> Bool { values.contains { $0.name == name && $0.value > 0 } }
-        return isSet("drained") ? .drained : isSet("leads_as_last_resort") ? .lastResort : .willing
+        self["drained"] == 1 ? .drained : self["leads_as_last_resort"] == 1 ? .lastResort : .willing
     }
+
+    /// A metric of the node.
+    subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
 }
 
 extension NodeOverview.Server {

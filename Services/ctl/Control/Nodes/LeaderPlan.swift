@@ -30,7 +30,8 @@ struct LeaderPlan: Sendable {
         }
     }
 
-    /// Spreads the leaders evenly over the most willing nodes, with as few moves as that takes.
+    /// Spreads the leaders evenly over the most willing nodes. Where nodes balance leaders by themselves, it keeps
+    /// to their choice as far as it can. Otherwise it makes as few moves as possible.
     init(evenlyIn state: FleetState) {
         var balancer = LeaderBalancer(state)
         while balancer.improve() {}
@@ -68,11 +69,14 @@ private struct LeaderBalancer {
         counts = Array(repeating: 0, count: nodes.count)
         links = Array(repeating: Array(repeating: [], count: nodes.count), count: nodes.count)
         clusters = state.clusters.filter { $0.leading != nil }
+        let followsRanks = state.nodes.allSatisfy { $0["auto_heal"] == 1 }
         let willingness = state.willingness
         for cluster in clusters {
             let own = cluster.leading.flatMap { positions[$0.id.node] } ?? 0
             let able = mostWilling([nodes[own]] + cluster.followers, willingness).compactMap { positions[$0] }
-            let next = able.contains(own) ? own : able.min { counts[$0] < counts[$1] } ?? own
+            let ranked =
+                followsRanks ? able.map { (Placement.rank(of: nodes[$0], for: cluster.name), $0) }.min(by: <)?.1 : nil
+            let next = ranked ?? (able.contains(own) ? own : able.min { counts[$0] < counts[$1] } ?? own)
             voters.append(able)
             first.append(own)
             leader.append(next)

@@ -107,7 +107,7 @@ struct MemberMover: Sendable {
             if move.old == old { found = new }
             if let trouble = try await watch.trouble(of: new, in: list) {
                 guard move.old == old else { throw FlotillaError(.refused, "another move is stuck: \(trouble)") }
-                try await cluster.moveMember(old, to: from)
+                try await cluster.cancelMove(of: old)
                 throw FlotillaError(.refused, "the move was cancelled: \(trouble)")
             }
             try await Task.sleep(for: .milliseconds(50))
@@ -128,22 +128,10 @@ struct MemberMover: Sendable {
         let remains =
             isSourceUp ? try await client.servers(named: id)?.filter { $0.cluster == meant }.map(\.uid) ?? [] : []
         for uid in Set(remains + [old].compactMap { $0 }).sorted() {
-            guard try await isRemoved(uid) else { return false }
+            guard try await cluster.confirmRemoval(of: uid, from: from) else { return false }
             if remains.contains(uid) { try await client.deleteServer(id, uid: uid) }
         }
         return true
-    }
-
-    /// Whether the removal of a server is committed. A member list can't show that: it may be uncommitted, or come from
-    /// a deposed leader. So this asks to move the member to its own node, which adds and loses nothing. A leader
-    /// answers `unknownMember` only after a majority has confirmed its leadership.
-    private func isRemoved(_ uid: ServerUID) async throws -> Bool {
-        do { try await cluster.moveMember(uid, to: from) } catch let error as FlotillaError
-            where error.code == .unknownMember
-        {
-            return true
-        }
-        return false
     }
 
     // MARK: Before the upgrade is finished

@@ -7,8 +7,8 @@ struct MemberPlan: Sendable {
     private(set) var skipped: [(cluster: ClusterName, reason: String)] = []
     /// The clusters whose members may be moved.
     private var names: [ClusterName] = []
-    /// For each of these clusters, the nodes of its members after the moves planned so far.
-    private var members: [[NodeName]] = []
+    /// For each of these clusters, the nodes of its voters and of its non-voters after the moves planned so far.
+    private var groups: [[[NodeName]]] = []
     private var placement: Placement
 
     /// - Parameter nodes: the nodes that may get or lose members; `nil` for all active ones that have answered.
@@ -22,7 +22,7 @@ struct MemberPlan: Sendable {
                 skipped.append((cluster.name, "a member is being moved"))
             } else {
                 names.append(cluster.name)
-                members.append(cluster.members.map(\.node))
+                groups.append(cluster.groups)
             }
         }
         for cluster in names.indices { separate(cluster, names[cluster]) }
@@ -31,12 +31,8 @@ struct MemberPlan: Sendable {
 
     /// Moves members of a cluster that share a zone into zones where it has none.
     private mutating func separate(_ cluster: Int, _ name: ClusterName) {
-        for node in members[cluster].filter(placement.nodes.contains) {
-            let others = members[cluster].filter { $0 != node }
-            let shared = placement.neighbours(of: node, among: others)
-            guard shared > 0 else { continue }
-            let free = placement.nodes.filter { !members[cluster].contains($0) }
-            let better = free.filter { placement.neighbours(of: $0, among: others) < shared }
+        for node in groups[cluster].joined().filter(placement.nodes.contains) {
+            let better = placement.nodes.filter { gain(cluster, from: node, to: $0) ?? 0 > 0 }
             guard let next = better.min(by: { load($0) < load($1) }) else { continue }
             move(cluster, name, from: node, to: next)
         }
@@ -50,12 +46,7 @@ struct MemberPlan: Sendable {
         for full in nodes.reversed() {
             for free in nodes {
                 guard load(full).0 - load(free).0 > 1 else { break }
-                let found = members.indices.first { cluster in
-                    guard members[cluster].contains(full), !members[cluster].contains(free) else { return false }
-                    let others = members[cluster].filter { $0 != full }
-                    return placement.neighbours(of: free, among: others)
-                        <= placement.neighbours(of: full, among: others)
-                }
+                let found = groups.indices.first { gain($0, from: full, to: free) ?? -1 >= 0 }
                 guard let found else { continue }
                 move(found, names[found], from: full, to: free)
                 return true
@@ -64,10 +55,17 @@ struct MemberPlan: Sendable {
         return false
     }
 
+    /// As `Placement.gain`; `nil` unless the cluster has a member on the first node and none on the second.
+    private func gain(_ cluster: Int, from: NodeName, to: NodeName) -> Int? {
+        guard let group = groups[cluster].first(where: { $0.contains(from) }), !groups[cluster].joined().contains(to)
+        else { return nil }
+        return placement.gain(from: from, to: to, among: group.filter { $0 != from })
+    }
+
     private func load(_ node: NodeName) -> (Int, NodeName) { (placement.counts?[node] ?? 0, node) }
 
     private mutating func move(_ cluster: Int, _ name: ClusterName, from: NodeName, to: NodeName) {
-        members[cluster] = members[cluster].filter { $0 != from } + [to]
+        groups[cluster] = groups[cluster].map { $0.map { $0 == from ? to : $0 } }
         placement.move(from: from, to: to)
         moves.append(MemberMove(cluster: name, from: from, to: to))
     }

@@ -39,6 +39,12 @@ extension NodeCommand {
             let targets = try await global.nodes(to, of: "--to", context)
             try await global.withClient(context, forMembersOn: name) { client in
                 let state = try await client.fleetState()
+                if let roster = state.roster, !roster.nodes.contains(where: { $0.name == name && !$0.id.isStandIn }),
+                    state.silent.contains(where: { $0.name == name }),
+                    !state.clusters.contains(where: { $0.hasMember(on: name) })
+                {
+                    throw ControlFailure(ControlFailure.unavailable, Self.neverMet(name))
+                }
                 if !state.knows(name) { _ = try state.answer(of: name) }
                 if cancel { return try await reactivate(name, client, context) }
                 try state.checkTargets(targets?.filter { $0 != name })
@@ -48,12 +54,20 @@ extension NodeCommand {
                 }
                 if state.row(of: name) != nil { try await client.markNode(name, asLeaving: true) }
                 let (moves, last) = try await moveAll(from: name, to: targets, state, client, context)
-                try moves.report(context, global.output)
+                do { try moves.report(context, global.output) } catch var failure as ControlFailure {
+                    failure.advice =
+                        "\(name) is still leaving, and gets no members. To undo that: flotilla node decommission \(name) --cancel"
+                    throw failure
+                }
                 do { try await confirm(name, last, client, context) } catch let error as FlotillaError {
                     throw ControlFailure(error).following(
                         "the members of \(name) are moved, but it is not marked as empty")
                 }
             }
+        }
+
+        private static func neverMet(_ name: NodeName) -> String {
+            "the fleet has never met \(name), and no cluster has a member there: remove it from the setting 'peers' of all nodes"
         }
 
         private func reactivate(_ name: NodeName, _ client: FlotillaClient, _ context: ControlContext) async throws {
@@ -101,7 +115,9 @@ extension NodeCommand {
                     let nodes = cluster.members.map(\.node)
                     let next =
                         cluster.hasMember(on: name)
-                        ? placement.place(cluster.name, besides: nodes, insteadOf: name) : nil
+                        ? placement.place(
+                            cluster.name, besides: nodes, insteadOf: name,
+                            apartFrom: cluster.groups.first { $0.contains(name) }) : nil
                     return MemberMove(cluster: cluster.name, from: name, to: next ?? name)
                 }
         }
@@ -127,6 +143,9 @@ extension NodeCommand {
                     "these clusters still name \(name); run the command again: \(naming.joined(separator: " "))")
             }
             guard let node = state.overview(of: name) else {
+                if state.row(of: name) == nil, state.roster?[NodeID(standInFor: name)] != nil {
+                    throw ControlFailure(ControlFailure.incomplete, Self.neverMet(name))
+                }
                 let others = Set(state.silent.compactMap(\.name)).subtracting([name]).sorted().map(\.description)
                 let holders = others.isEmpty ? "it has" : "it and \(others.joined(separator: ", ")) have"
                 throw ControlFailure(

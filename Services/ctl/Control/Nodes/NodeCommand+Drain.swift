@@ -106,7 +106,7 @@ extension LeaderTransfers {
     func check() throws {
         guard !failures.isEmpty else { return }
         let list = failures.map { "\($0.cluster) (\($0.reason))" }.joined(separator: ", ")
-        throw ControlFailure(ControlFailure.refused, "these clusters have not changed their leaders in time: \(list)")
+        throw ControlFailure(ControlFailure.refused, "these clusters have not changed their leaders: \(list)")
     }
 }
 

@@ -8,7 +8,7 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Has a node connect to a node of another fleet, which makes the two fleets one.",
             discussion: """
-                Nodes refuse each other if both fleets have had servers and have a node of the same name: most likely an \
+                Nodes of different fleets refuse each other: most likely an \
                 address is wrong. Use this command if they do belong together. It can't be undone, and fails while a name is up \
                 in both fleets. Of two nodes with one name, never start the second one again.
                 """)

@@ -10,7 +10,8 @@ extension NodeCommand {
             abstract: "Lists the nodes, or what is missing on one: members that are not there, or behind.",
             discussion: """
                 For each node: name, up or down, zone, members, leaders, members that are missing, members that are behind, \
-                address; then whether it is leaving, empty, drained or leads as a last resort. With a node's name: each of its members that is missing, behind or not working, and how far it is.
+                address; then whether it is leaving, empty, drained, leads as a last resort, runs on a candidate disk, or leads \
+                clusters that are short of voters. With a node's name: each of its members that is missing, behind or not working, and how far it is.
                 """,
             aliases: ["list", "ls"])
 
@@ -33,6 +34,7 @@ extension NodeCommand {
             }
             if let name, !state.knows(name) { _ = try state.answer(of: name) }
             for node in state.silent where node.name == nil { context.errors.line("flotilla: \(node)") }
+            for warning in state.warnings { context.errors.line("flotilla: \(VisibleText.line(warning))") }
             let all = NodeStatus.all(in: state, lackedBefore: ends).filter {
                 name == nil || $0.name == name?.description
             }
@@ -62,6 +64,12 @@ struct NodeStatus: Encodable {
     var name: String
     var address: String?
     var up: Bool
+    /// Whether another node is connected with it.
+    var seen_by_peers: Bool
+    /// Whether it runs on another disk than the one that the fleet counts on.
+    var candidate: Bool
+    /// How many of the clusters that it leads have too few voters.
+    var short: Int
     var zone: String?
     /// `active`, `leaving` or `empty`.
     var mark: String
@@ -77,10 +85,14 @@ struct NodeStatus: Encodable {
     private static let toleratedLag: UInt64 = 1_000
 
     var line: String {
-        let notes = [mark == "active" ? nil : mark, willingness == "willing" ? nil : willingness].compactMap { $0 }
+        let notes = [
+            mark == "active" ? nil : mark, willingness == "willing" ? nil : willingness, candidate ? "candidate" : nil,
+            short > 0 ? "\(short) short" : nil,
+        ].compactMap { $0 }
         return
             ([
-                name, up ? "up" : "down", zone ?? "-", "\(members.counted("member"))", "\(leaders.counted("leader"))",
+                name, up ? "up" : seen_by_peers ? "unreachable from here" : "down", zone ?? "-",
+                "\(members.counted("member"))", "\(leaders.counted("leader"))",
                 "\(missing) missing", "\(troubled.count { $0.behind ?? 0 > 0 }) behind", address ?? "-",
             ] + notes).joined(separator: "\t")
     }
@@ -127,6 +139,9 @@ struct NodeStatus: Encodable {
         let overview = state.overview(of: name)
         self.name = name.description
         up = overview != nil
+        seen_by_peers = state.nodes.contains { $0.peers.contains { $0.name == name && $0.isUp } }
+        candidate = overview?["candidate_disk"] == 1
+        short = overview?.servers.count { $0["short"] == 1 } ?? 0
         address = (overview?.node.address ?? state.silent.first { $0.name == name }?.address)?.description
         zone = state.zone(of: name).flatMap { $0.isEmpty ? nil : $0 }
         mark = "\(state.mark(of: name))"

@@ -7,7 +7,8 @@ struct NodeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "node", abstract: "Shows, drains and retires whole nodes.",
         subcommands: [
-            Status.self, CanStop.self, Drain.self, Undrain.self, Decommission.self, Forget.self, Rebuild.self,
+            Status.self, Ready.self, CanStop.self, Drain.self, Undrain.self, Decommission.self, Forget.self,
+            Rebuild.self,
             Meet.self,
         ])
 

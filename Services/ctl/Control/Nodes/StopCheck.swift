@@ -19,7 +19,7 @@ struct StopCheck: Sendable {
 
     /// - Parameters:
     ///   - node: the node that is to stop, as `state` has it.
-    ///   - earlier: the state of the fleet a moment before. Entries that were committed by then must be on the disks of
+    ///   - earlier: the state of the fleet a moment before. Entries that were committed by then must be applied by
     ///     the other members by now. Later entries may still be in flight.
     init(_ node: NodeOverview, in state: FleetState, after earlier: FleetState) {
         leaders = node.servers.count { $0.state == "leader" }
@@ -33,6 +33,7 @@ struct StopCheck: Sendable {
         let clusters = Dictionary(
             state.clusters.compactMap { cluster in cluster.servers[node.node.name].map { ($0.uid, cluster) } },
             uniquingKeysWith: { first, _ in first })
+        let drained = Set(state.willingness.filter { $0.value == .drained }.keys)
         obstacles = node.servers.compactMap { server in
             // A server without a vote is not needed for a majority.
             guard !["stopped", "lost", "removed", "nonVoter", "promotable"].contains(server.state) else { return nil }
@@ -40,13 +41,31 @@ struct StopCheck: Sendable {
                 return Obstacle(cluster: server.cluster, reason: "it has just been started", isSmall: false)
             }
             return Self.obstacle(
-                to: node.node.name, server, cluster, committed: committed[server.cluster] ?? 0, peers: peers)
+                to: node.node.name, server, cluster, committed: committed[server.cluster] ?? 0, peers: peers,
+                drained: drained)
         }
+        if obstacles.allSatisfy(\.isSmall), let last = Self.obstacleOfCatalogue(to: node, in: state) {
+            obstacles.append(last)
+        }
+    }
+
+    /// A catalogue with fewer than three voters stops with any of them, so it holds no node back.
+    private static func obstacleOfCatalogue(to node: NodeOverview, in state: FleetState) -> Obstacle? {
+        guard node["catalogue_vote"] == 1, let voters = node["catalogue_voters"], voters >= 3,
+            let name = try? ClusterName("the catalogue of names")
+        else { return nil }
+        let others = state.nodes.count {
+            $0.node != node.node && $0["catalogue_vote"] == 1 && $0.willingness != .drained
+        }
+        guard others <= voters / 2 else { return nil }
+        return Obstacle(
+            cluster: name, reason: "\(voters / 2 + 1) of \(voters) voters are needed, and \(others) would be left",
+            isSmall: false)
     }
 
     private static func obstacle(
         to node: NodeName, _ server: NodeOverview.Server, _ cluster: FleetState.Cluster, committed: UInt64,
-        peers: [NodeName: Set<NodeName>]
+        peers: [NodeName: Set<NodeName>], drained: Set<NodeName>
     ) -> Obstacle? {
         func obstacle(_ reason: String, isSmall: Bool = false) -> Obstacle {
             Obstacle(cluster: cluster.name, reason: reason, isSmall: isSmall)
@@ -57,14 +76,16 @@ struct StopCheck: Sendable {
         let intended =
             source["intended_voters"].map { Int(clamping: $0) }
             ?? max(voters, cluster.members.count { cluster.servers[$0.node]?.state != "nonVoter" })
-        let majority = voters / 2 + 1
+        // Two voters of a move may share a seat, so one more must be left.
+        let isSharing = source["open_moves"] == 1 && voters > intended
+        let majority = isSharing ? (voters - 1) / 2 + 2 : voters / 2 + 1
         guard voters > 2 else {
             guard intended <= 2 else { return obstacle("only \(voters) of its \(intended) voters have their vote yet") }
             return obstacle(voters == 2 ? "it has only 2 voters" : "it has no other voter", isSmall: true)
         }
         guard cluster.leading != nil else { return obstacle("it has no leader") }
         let ready = cluster.servers.filter { place, server in
-            place != node && server.isServing && server["durable_index"] ?? 0 >= committed
+            place != node && !drained.contains(place) && server.isServing && server.soundIndex >= committed
         }.keys
         // They must reach each other, not only the node that stops.
         let isConnected = ready.contains { one in
@@ -72,7 +93,9 @@ struct StopCheck: Sendable {
         }
         if isConnected { return nil }
         let others = cluster.members.filter { $0.node != node && !ready.contains($0.node) }
-        let reasons = others.map { trouble(of: $0, cluster, committed: committed) }
+        let reasons = others.map {
+            drained.contains($0.node) ? "\($0) is drained" : trouble(of: $0, cluster, committed: committed)
+        }
         return obstacle(
             "\(majority) of \(voters) voters are needed"
                 + (reasons.isEmpty ? ", and the others don't reach each other" : "; " + reasons.joined(separator: ", "))
@@ -82,6 +105,11 @@ struct StopCheck: Sendable {
     private static func trouble(of member: ServerID, _ cluster: FleetState.Cluster, committed: UInt64) -> String {
         guard let server = cluster.servers[member.node] else { return "\(member) is down or missing" }
         guard server.isServing else { return "\(member) is \(server.state)" }
-        return "\(member) is \(committed - min(committed, server["durable_index"] ?? 0)) entries behind"
+        return "\(member) is \(committed - min(committed, server.soundIndex)) entries behind"
     }
+}
+
+extension NodeOverview.Server {
+    /// The last entry that it has both stored and applied.
+    fileprivate var soundIndex: UInt64 { min(self["durable_index"] ?? 0, self["applied_index"] ?? .max) }
 }

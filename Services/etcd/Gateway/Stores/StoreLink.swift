@@ -37,6 +37,9 @@ final class StoreLink: Sendable {
         (scans, staleScans, commands) = (Turns(8, on: loop), Turns(8, on: loop), Turns(256, on: loop))
     }
 
+    /// The highest revision that this gateway knows of.
+    var revision: Int64 { seen.withLock { $0.revision } }
+
     func header(at revision: Int64) -> ResponseHeader {
         var header = ResponseHeader()
         (header.clusterID, header.memberID, header.revision) = (clusterID, memberID, revision)
@@ -86,7 +89,13 @@ final class StoreLink: Sendable {
     }
 
     private func accept(_ reply: Tree.Reply, _ index: LogIndex, _ term: Term) throws {
-        seen.withLock { ($0.index, $0.term) = (max($0.index, index), max($0.term, term)) }
+        seen.withLock { seen in
+            seen.revision = max(seen.revision, reply.revision)
+            // After a shrink, a later term may have a lower index.
+            guard (term, index) > (seen.term, seen.index) else { return }
+            seen.term = term
+            seen.index = index
+        }
         if case .refused(let refusal) = reply.outcome { throw refusal }
     }
 }

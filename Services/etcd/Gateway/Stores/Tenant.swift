@@ -13,6 +13,8 @@ final class Tenant: Sendable {
         var failure = EtcdError.noLeader
         var streams: [ObjectIdentifier: (stream: RequestStream, peer: Peer)] = [:]
         var isStopping = false
+        /// Whether the store was linked, and has not turned out to be gone since.
+        var isReady = false
     }
 
     let name: ClusterName
@@ -75,13 +77,18 @@ final class Tenant: Sendable {
                 let announcement = Tree.Command.announce(try link.own.encoded())
                 _ = try await link.process(announcement)
                 logger.info("the store is served at \(url)")
+                state.withLock { $0.isReady = true }
                 logged = nil
                 for try await case .sessionChanged in messages { _ = try await link.process(announcement) }
             } catch {
                 let failure = EtcdError(error)
-                state.withLock { $0.failure = failure }
+                let isGone = [.unknownCluster, .deleted].contains((error as? FlotillaError)?.code)
+                state.withLock { state in
+                    state.failure = failure
+                    if isGone { state.isReady = false }
+                }
                 if failure != logged, !Task.isCancelled {
-                    logger.warning("the cluster can't be used; retrying: \(error)")
+                    logger.warning("the cluster can't be used; retrying: \(error)\(isGone ? cure : "")")
                 }
                 logged = failure
             }
@@ -92,10 +99,13 @@ final class Tenant: Sendable {
         let known = state.withLock { $0.link }
         // A cluster that was deleted is not started again. It may be about to be restored, and an empty store would tell
         // clients that all their keys are gone.
-        let named = known == nil ? try await client.create("\(name)", of: Tree.self) : try client.tree("\(name)")
-        _ = try await named.query(.revision)
+        let named =
+            known == nil && !settings.neverCreates
+            ? try await client.create("\(name)", of: Tree.self) : try client.tree("\(name)")
+        let revision = try await named.query(.revision).revision
         let tree = try await named.pinned()
         if let known, known.tree.identity == tree.identity { return known }
+        if let known { try await checkSuccessor(tree, at: revision, of: known) }
         var own = GatewayAnnouncement()
         (own.name, own.clientURL, own.home) = (settings.name ?? url, url, settings.home?.description ?? "")
         let members = try await tree.location().configuration.members
@@ -109,6 +119,28 @@ final class Tenant: Sendable {
         state.withLock { $0.link = link }
         return link
     }
+
+    /// Throws unless another cluster of the store's name continues the one that clients have seen.
+    private func checkSuccessor(_ tree: ClusterClient<Tree>, at revision: Int64, of known: StoreLink) async throws {
+        guard revision >= known.revision else {
+            throw FlotillaError(
+                .unknownCluster, "another cluster has the name, at revision \(revision) after \(known.revision)")
+        }
+        let server = try await client.servers(named: try await tree.members().leader)?.first
+        // Any program may have created a managed cluster. For a pinned one, an operator has named the nodes.
+        guard server?.isRestored == true || server?.intent?.isManaged != true else {
+            throw FlotillaError(
+                .unknownCluster, "another cluster has the name, and it was not restored from an archive")
+        }
+    }
+
+    private var cure: String {
+        ". Restore the store with 'flotilla-archiver restore --raise'. To serve a new one, "
+            + (settings.neverCreates ? "run 'flotilla cluster start \(name) --machine tree' and " : "")
+            + "restart the gateway"
+    }
+
+    var isReady: Bool { state.withLock { $0.isReady } }
 
     // MARK: Streams
 

@@ -16,7 +16,7 @@ package struct WatchPace: Sendable {
     package static let patience = Duration.seconds(5)
     private static let longestPause = Duration.milliseconds(50)
 
-    /// The highest index that an answer has come from. No later answer comes from a lower one.
+    /// The index of the last answer. It falls only if a shrink has cut the log.
     private var index = LogIndex.zero
     private var nextCheck = Duration.zero
     /// Whether the last answer had entries that a member has failed to show.
@@ -36,7 +36,9 @@ package struct WatchPace: Sendable {
         hasFoundLag = hasFailed && answered > index
         let isBusy = !hasNews && !hasMore && !hasFailed && now - lastAnswer < step.pause + Self.longestPause * 2
         let pause = isBusy ? min(Self.longestPause, max(.milliseconds(1), step.pause * 2)) : .zero
-        (index, lastAnswer, hasFailed) = (max(index, answered), now, false)
+        index = step.consistency == .consistent ? answered : max(index, answered)
+        lastAnswer = now
+        hasFailed = false
         guard now < nextCheck else { return step = Step(pause: pause, consistency: .consistent) }
         let entry = AppliedEntry(index: hasMore ? index : index.next)
         step = Step(pause: pause, consistency: .local, after: entry)

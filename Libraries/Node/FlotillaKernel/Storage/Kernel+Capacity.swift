@@ -11,10 +11,7 @@ extension Kernel {
     private static let handoverDelay = Duration.milliseconds(500)
     /// How long there must be no room before a leader hands over to a node that was full within the last minute.
     private static let delayForUnsteady = Duration.seconds(5)
-    /// The shortest time between two handovers of a server for this reason.
-    private static let retryInterval = Duration.seconds(60)
-    /// The shortest time from a handover that has failed to the next attempt.
-    private static let intervalAfterFailure = Duration.seconds(5)
+    private static let unsteadyTime = Duration.seconds(60)
 
     /// Why the node can't take commands; `nil` if it has room.
     private var reasonForNoRoom: String? {
@@ -40,7 +37,9 @@ extension Kernel {
         fullSince = since
         guard now - since >= Self.fullDelay else { return }
         if !isFull {
-            setFull(true) { .outOfRoom(reason: reason, leaders: self.servers.count { $0.core.role == .leader }) }
+            setFull(true) {
+                .outOfRoom(reason: reason, leaders: self.servers.count { $0.core.role == .leader && !$0.isCatalogue })
+            }
         }
         guard now - since >= Self.fullDelay + Self.handoverDelay else { return }
         for server in servers where server.core.role == .leader {
@@ -60,28 +59,13 @@ extension Kernel {
     ///
     /// - Parameter duration: how long this node has had no room.
     private func handOverForRoom(_ server: HostedServer, after duration: Duration) {
-        guard server.core.transferTarget == nil, isHandoverDue(server) else { return }
-        let able = votersThatCanLead(without: server)
-        // A node that was full within the last minute may be full again as soon as it leads, and hands over once a
-        // minute at most. This node may have room again sooner.
-        let steady = able.filter { !wasFull($0.uid, of: server) }
-        let targets = steady.isEmpty && duration >= Self.delayForUnsteady ? able : steady
-        guard let target = successor(among: targets, of: server) else { return }
-        server.nodeHandover = NodeHandover(term: server.core.term, target: target, at: now)
-        step(server, .transferLeadership(to: target, giveUpAt: now + configuration.raft.electionTimeout))
-    }
-
-    /// A leader that is still in the term of its last attempt has not handed over. So it may try again much sooner.
-    private func isHandoverDue(_ server: HostedServer) -> Bool {
-        guard let last = server.nodeHandover else { return true }
-        return now - last.at >= (last.term == server.core.term ? Self.intervalAfterFailure : Self.retryInterval)
-    }
-
-    /// The other voters that are up and have room. None if they are no majority: they could not elect a leader without
-    /// this node. The leader here can at least answer queries then.
-    func votersThatCanLead(without server: HostedServer) -> [PeerOverview] {
-        let able = server.core.peerOverview.filter { $0.isVoter && $0.isUp && !isFull($0.uid, of: server) }
-        return 2 * able.count > server.core.configuration.voters.count ? able : []
+        handOver(server, because: .noRoom) { candidates in
+            let able = selfSufficient(candidates, in: server)
+            // A node that was full within the last minute may be full again as soon as it leads, and hands over once a
+            // minute at most. This node may have room again sooner.
+            let steady = able.filter { !wasFull($0.uid, of: server) }
+            return steady.isEmpty && duration >= Self.delayForUnsteady ? able : steady
+        }
     }
 
     /// Why a leader with room takes no commands: it needs full members to commit them. `nil` if it does not.
@@ -90,7 +74,10 @@ extension Kernel {
         guard !isFull else { return nil }
         let voters = server.core.peerOverview.filter { $0.isVoter && $0.isUp }
         let full = voters.filter { isFull($0.uid, of: server) }.compactMap { server.name(of: $0.uid)?.node.description }
-        guard !full.isEmpty, 2 * (1 + voters.count - full.count) <= server.core.configuration.voters.count else {
+        func hasRoom(_ uid: ServerUID) -> Bool {
+            uid == server.uid || server.core.isUp(uid) && !isFull(uid, of: server)
+        }
+        guard !full.isEmpty, !server.core.configuration.hasMajority(where: hasRoom) else {
             return nil
         }
         return FlotillaError(
@@ -100,7 +87,7 @@ extension Kernel {
 
     private func wasFull(_ member: ServerUID, of server: HostedServer) -> Bool {
         let last = server.members.first { $0.uid == member }?.peer?.lastFull
-        return last.map { now - $0 < Self.retryInterval } ?? false
+        return last.map { now - $0 < Self.unsteadyTime } ?? false
     }
 
     private func isFull(_ member: ServerUID, of server: HostedServer) -> Bool {

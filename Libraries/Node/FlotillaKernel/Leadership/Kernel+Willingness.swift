@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaStorage
 import FlotillaWire
 
 /// Nodes that would rather not lead: by their settings, or because they were drained and are about to stop. Their members
@@ -6,8 +7,8 @@ import FlotillaWire
 extension Kernel {
     /// How long a drained node is passed over, if it is neither restarted nor undrained.
     private static let drainTime = Duration.seconds(600)
-    /// The shortest time between two handovers of a server whose node leads only as a last resort.
-    private static let handoverInterval = Duration.seconds(5)
+    /// How long the command that drains a node has to move its leaders, before they hand over by themselves.
+    private static let drainGrace = Duration.seconds(5)
 
     /// How willing this node is to lead.
     var willingness: Willingness {
@@ -17,14 +18,6 @@ extension Kernel {
     /// How willing the node of another member is.
     func willingness(of member: ServerUID, in server: HostedServer) -> Willingness {
         server.members.first { $0.uid == member }?.peer?.willingness ?? .willing
-    }
-
-    /// The member that should take over: on the most willing node, and with the longest log.
-    func successor(among members: [PeerOverview], of server: HostedServer) -> ServerUID? {
-        members.max {
-            (willingness(of: $1.uid, in: server), $0.match) < (willingness(of: $0.uid, in: server), $1.match)
-        }?
-        .uid
     }
 
     /// Why a leader does not hand over to a member at a client's request; `nil` if it does.
@@ -57,24 +50,25 @@ extension Kernel {
         if let limit = drainedUntil, limit <= now { setDrained(false) }
     }
 
-    // MARK: Leading as a last resort
+    // MARK: Leaders on unwilling nodes
 
-    /// Asks the voters on willing nodes whether they could lead. Called once a second for each leader.
+    private var shedsLeaders: Bool {
+        configuration.leadsAsLastResort || drainedUntil.map { $0 + Self.drainGrace <= now + Self.drainTime } ?? false
+    }
+
+    /// Asks the voters on more willing nodes whether they could lead. Called once a second for each leader.
     func lookForWillingLeader(of server: HostedServer) {
-        guard configuration.leadsAsLastResort, server.core.readyToServe else { return }
-        for member in server.members where member.isVoter && member.peer?.willingness == .willing {
+        guard shedsLeaders, server.core.readyToServe else { return }
+        for member in server.members where member.isVoter && willingness(of: member.uid, in: server) < willingness {
             askForProgress(of: member.uid, server)
         }
     }
 
-    /// Hands over to a member that has just said that it could lead, if this node leads only as a last resort.
-    func handOverAsLastResort(_ server: HostedServer, to member: ServerUID) {
-        guard configuration.leadsAsLastResort, willingness(of: member, in: server) == .willing,
-            server.core.membershipRefusal == nil,
-            server.nodeHandover.map({ now - $0.at >= Self.handoverInterval }) ?? true,
-            server.core.peerOverview.contains(where: { $0.uid == member && $0.isVoter && $0.state == .pipeline })
+    /// Hands over to a member that has just said that it could lead, if its node is more willing.
+    func handOverIfUnwilling(_ server: HostedServer, to member: Member) {
+        guard shedsLeaders, willingness(of: member.uid, in: server) < willingness,
+            handOver(server, because: .unwilling, to: { $0.filter { $0.uid == member.uid } })
         else { return }
-        server.nodeHandover = NodeHandover(term: server.core.term, target: member, at: now)
-        step(server, .transferLeadership(to: member, giveUpAt: now + configuration.raft.electionTimeout))
+        output.healing.append(.leaderUnwilling(server.creation.clusterName, to: member.id.node))
     }
 }

@@ -1,0 +1,105 @@
+import FlotillaMachine
+import FlotillaWire
+import NIOCore
+
+/// The state machine that knows which clusters have which names. It knows no members, so moves never change it.
+package struct Catalogue: StateMachine {
+    package static var registryName: String { "flotilla/catalogue" }
+
+    /// A cluster has one registration without a claimant, or one for each claimant.
+    private var rows: [ClusterName: [Registration]] = [:]
+    private var names: [ClusterID: ClusterName] = [:]
+    /// The last batch of each node.
+    private var stamps: [NodeID: CatalogueBatch.Stamp] = [:]
+
+    init() {}
+
+    package init(configuration: MachineConfiguration) {}
+
+    package func clusters(named name: ClusterName) -> [ClusterID] {
+        Set(rows[name, default: []].map(\.cluster)).sorted()
+    }
+
+    /// In order of their names.
+    var registrations: [Registration] { rows.sorted { $0.key < $1.key }.flatMap(\.value) }
+
+    func hasApplied(_ batch: CatalogueBatch) -> Bool { stamps[batch.node] == batch.stamp }
+
+    /// Whether a change repeats what the catalogue has. Nodes send all they know after each start.
+    func isNeedless(_ change: CatalogueBatch.Change) -> Bool {
+        switch change {
+        case .claim: false
+        case .add(let row), .replace(let row): rows[row.name]?.contains(row) ?? false
+        case .withdraw(let cluster), .release(let cluster): names[cluster] == nil
+        }
+    }
+
+    // MARK: Commands
+
+    package mutating func apply(_ batch: CatalogueBatch, at context: ApplyContext, effects: inout Effects) -> Nothing {
+        apply(batch)
+        return Nothing()
+    }
+
+    mutating func apply(_ batch: CatalogueBatch) {
+        if let last = stamps[batch.node], batch.stamp <= last { return }
+        stamps[batch.node] = batch.stamp
+        for change in batch.changes {
+            switch change {
+            case .claim(let row): if clusters(named: row.name).allSatisfy({ $0 == row.cluster }) { add(row) }
+            case .add(let row): add(row)
+            case .replace(let row):
+                if names[row.cluster] == nil { for old in clusters(named: row.name) { remove(old) { _ in true } } }
+                add(row)
+            case .withdraw(let cluster): remove(cluster) { $0.claimant == batch.node }
+            case .release(let cluster): remove(cluster) { _ in true }
+            }
+        }
+    }
+
+    private mutating func add(_ row: Registration) {
+        let known = rows[row.name, default: []]
+        guard !known.contains(where: { $0 == row || $0.cluster == row.cluster && $0.claimant == nil }) else { return }
+        rows[row.name] = known.filter { $0.cluster != row.cluster || row.claimant != nil } + [row]
+        names[row.cluster] = row.name
+    }
+
+    private mutating func remove(_ cluster: ClusterID, where isMeant: (Registration) -> Bool) {
+        guard let name = names[cluster] else { return }
+        let rest = rows[name, default: []].filter { $0.cluster != cluster || !isMeant($0) }
+        rows[name] = rest.isEmpty ? nil : rest
+        if !rest.contains(where: { $0.cluster == cluster }) { names[cluster] = nil }
+    }
+
+    /// Only the kernel reads the state, and it needs no query for that.
+    package func answer(_ query: Nothing, at context: QueryContext) -> Nothing { Nothing() }
+
+    // MARK: Snapshots
+
+    package var estimatedLiveBytes: Int? { 64 * names.count + 40 * stamps.count }
+
+    /// Each piece is a batch: one without changes for each node's stamp, and then the registrations.
+    package func snapshot() -> StateSnapshot? {
+        StateSnapshot(from: nil as ArraySlice<CatalogueBatch>?) { [self] rest in
+            if rest == nil { rest = pieces[...] }
+            return rest?.popFirst().map { batch in
+                var piece = ByteBuffer()
+                batch.encode(into: &piece)
+                return piece
+            }
+        }
+    }
+
+    private var pieces: [CatalogueBatch] {
+        let none = CatalogueBatch.Stamp(incarnation: 0, number: 0)
+        return stamps.sorted { $0.key < $1.key }.map { CatalogueBatch(node: $0.key, stamp: $0.value, changes: []) }
+            + registrations.pages(of: Limits.clustersPerPage).map {
+                CatalogueBatch(node: .none, stamp: none, changes: $0.map { .add($0) })
+            }
+    }
+
+    package mutating func restore(_ piece: ByteBuffer) throws(WireError) {
+        apply(try CatalogueBatch(wholePiece: piece))
+        stamps[.none] = nil
+    }
+}

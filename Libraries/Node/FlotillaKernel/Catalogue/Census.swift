@@ -1,0 +1,90 @@
+import FlotillaConsensus
+import FlotillaWire
+
+/// A census as its coordinator runs it. It collects the names that all nodes know, and starts a new catalogue with them.
+struct Census {
+    enum Progress: Equatable {
+        case waiting(for: [NodeID])
+        case found([Registration])
+        /// The names are in the new catalogue's log through this entry.
+        case seeded(through: LogIndex, term: Term, names: Int)
+    }
+
+    let ballot: Ballot
+    /// The census fails if either of these changes.
+    let electorate: [NodeID]
+    let fleets: [FleetID]
+    private(set) var progress: Progress
+    private(set) var lastProgress: Instant
+    /// The next page of each node that has more.
+    private var nextPages: [NodeID: UInt32]
+    private var hosted: Set<Registration> = []
+    /// The latest copy of each earlier catalogue. An older copy would bring released names back.
+    private var copies: [ClusterID: (end: (Term, LogIndex), rows: Set<Registration>)] = [:]
+
+    init(_ ballot: Ballot, electorate: [NodeID], fleets: [FleetID], now: Instant) {
+        self.ballot = ballot
+        self.electorate = electorate
+        self.fleets = fleets
+        progress = .waiting(for: electorate)
+        lastProgress = now
+        nextPages = Dictionary(electorate.map { ($0, 0) }, uniquingKeysWith: max)
+    }
+
+    /// - Returns: the page to ask the node for next, if any.
+    mutating func take(_ page: CensusPage, from node: NodeID, at now: Instant) -> UInt32? {
+        guard nextPages[node] == page.number else { return nil }
+        nextPages[node] = page.isLast ? nil : page.number &+ 1
+        lastProgress = now
+        if let catalogue = page.catalogue {
+            let end = (page.lastTerm, page.lastIndex)
+            if copies[catalogue].map({ $0.end < end }) ?? true { copies[catalogue] = (end, []) }
+            if copies[catalogue].map({ $0.end == end }) == true { copies[catalogue]?.rows.formUnion(page.rows) }
+        } else {
+            hosted.formUnion(page.rows)
+        }
+        progress = nextPages.isEmpty ? .found(rows) : .waiting(for: nextPages.keys.sorted())
+        return nextPages[node]
+    }
+
+    private var rows: [Registration] {
+        copies.values.reduce(hosted) { $0.union($1.rows) }.sorted {
+            ($0.cluster, $0.claimant ?? .none, $0.name) < ($1.cluster, $1.claimant ?? .none, $1.name)
+        }
+    }
+
+    mutating func seeded(through index: LogIndex, in term: Term, at now: Instant) {
+        guard case .found(let rows) = progress else { return }
+        progress = .seeded(through: index, term: term, names: Set(rows.map(\.name)).count)
+        lastProgress = now
+    }
+}
+
+/// A node's part in a census. Its names are taken once, after its promise is on disk, and then sent page by page.
+struct CensusAnswer {
+    let ballot: Ballot
+    let coordinator: NodeID
+    private var pages: [CensusPage] = []
+
+    init(_ ballot: Ballot, to coordinator: NodeID) {
+        self.ballot = ballot
+        self.coordinator = coordinator
+    }
+
+    var isTaken: Bool { !pages.isEmpty }
+
+    /// - Parameter parts: each is split into as many pages as it needs.
+    mutating func take(_ parts: [CensusPage]) {
+        for part in parts {
+            for rows in part.rows.isEmpty ? [[]] : part.rows.pages(of: Limits.clustersPerPage) {
+                var page = part
+                page.rows = rows
+                page.number = UInt32(pages.count)
+                pages.append(page)
+            }
+        }
+        if isTaken { pages[pages.count - 1].isLast = true }
+    }
+
+    subscript(page: UInt32) -> CensusPage? { Int(page) < pages.count ? pages[Int(page)] : nil }
+}

@@ -1,0 +1,155 @@
+import FlotillaConsensus
+import FlotillaMachine
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// The coordinator of a census. One census founds a fleet, joins the catalogues of fleets that have met, or replaces a catalogue
+/// that has lost its majority. Every node that may have servers must take part, so it misses no name.
+extension Kernel {
+    /// How long a census may make no progress.
+    private static let patience = Duration.seconds(30)
+
+    func checkCensus() {
+        answerCensus()
+        if let census { return advance(census) }
+        guard configuration.keepsCatalogue, rosterBook.standing.electorate.first == identity.id,
+            let reason = reasonForCensus
+        else { return }
+        // A catalogue gets the time for an election once all its nodes are back.
+        guard obstacleToCensus == nil else {
+            return nextCensus = now + (rosterBook.standing.catalogue == nil ? .zero : cataloguePatience * 2)
+        }
+        guard nextCensus <= now else { return }
+        let standing = rosterBook.standing
+        let ballot = Ballot(
+            number: min(standing.latest.number + 1, Limits.position), catalogue: .random(using: &random))
+        census = Census(ballot, electorate: standing.electorate, fleets: standing.fleets, now: now)
+        output.healing.append(.censusBegun(ballot, reason: reason))
+        for node in standing.electorate {
+            send(.censusQuery(ballot, electorate: standing.electorateHash, page: 0), to: node)
+        }
+    }
+
+    private var reasonForCensus: String? {
+        guard ownRow.level >= .healing else { return nil }
+        if rosterBook.standing.catalogue != nil {
+            return registrar.timeWithoutLeader(at: now) >= cataloguePatience * 3 ? "the catalogue has no leader" : nil
+        }
+        if isFounded { return "two fleets have met, or the last census was interrupted" }
+        // A lone private store founds nothing, so that it can join another fleet while a node of that is down.
+        let isInUse =
+            rosterBook.standing.electorate.count > 1
+            ? roster.nodes.contains(where: \.isUsed) : servers.contains { $0.core.configuration.intent != nil }
+        return isInUse ? "the fleet has no catalogue yet" : nil
+    }
+
+    /// Why not all nodes can take part in a census now.
+    var obstacleToCensus: String? {
+        let rows = rosterBook.standing.electorate.compactMap { roster[$0] }
+        let silent = rows.filter { !fleetWatch.isUp($0.id) }
+        guard silent.isEmpty else {
+            return "these nodes are silent: \(list(silent)). Start them, or say which are gone (flotilla node rebuild, "
+                + "flotilla node forget)"
+        }
+        if let row = rows.first(where: { $0.level < .healing }) {
+            return "node \(row.name) lacks format level \(FormatLevel.healing)"
+        }
+        if Set(rows.map(\.name)).count < rows.count { return "two nodes have the same name" }
+        let other = rows.first { fleetWatch[$0.id]?.electorate != rosterBook.standing.electorateHash }
+        return other.map { "node \($0.name) knows other nodes than \(identity.name)" }
+    }
+
+    func receive(_ page: CensusPage, of ballot: Ballot, from node: NodeID) {
+        guard census?.ballot == ballot else { return }
+        if let next = census?.take(page, from: node, at: now) {
+            send(.censusQuery(ballot, electorate: rosterBook.standing.electorateHash, page: next), to: node)
+        } else if let census {
+            advance(census)
+        }
+    }
+
+    private func advance(_ census: Census) {
+        let standing = rosterBook.standing
+        if let obstacle = obstacleToCensus { return fail(census, obstacle) }
+        guard standing.electorate == census.electorate, standing.fleets == census.fleets,
+            standing.latest <= census.ballot
+        else { return fail(census, "the fleet has changed") }
+        guard now < census.lastProgress + Self.patience else { return fail(census, "it makes no progress") }
+        let server = servers[census.ballot.catalogue]
+        switch census.progress {
+        case .waiting: break
+        case .found(let rows):
+            if let server { seed(server, with: rows) } else { startCatalogue(of: census) }
+        case .seeded(let index, let term, let names):
+            guard let server, server.core.role == .leader, server.core.term == term else {
+                return fail(census, "the new catalogue has lost its leader")
+            }
+            // The earlier copies are deleted next, so all members must have the names.
+            guard server.core.durableIndex >= index, server.core.peerOverview.allSatisfy({ $0.match >= index }) else {
+                return
+            }
+            finish(census, names: names)
+        }
+    }
+
+    private func startCatalogue(of census: Census) {
+        let name = ClusterName(catalogue: census.ballot.catalogue)
+        let rows = census.electorate.compactMap { roster[$0] }
+        var placement = Placement(
+            on: rows.filter { $0.mark == .active }.map(\.name),
+            zones: Dictionary(rows.map { ($0.name, $0.zone ?? "") }, uniquingKeysWith: min))
+        updatePlanner()
+        let size = reconciler.planner.catalogueSize
+        var nodes = [identity.name]
+        while nodes.count < size, let next = placement.place(name, besides: nodes) { nodes.append(next) }
+        var initial = ClusterConfiguration(
+            members: rows.filter { nodes.contains($0.name) }.map { row in
+                Member(
+                    id: ServerID(cluster: name, node: row.name), uid: .random(using: &random), nodeID: row.id,
+                    address: row.address,
+                    role: nodes.count == 2 && row.id != identity.id ? .promotable(target: .zero) : .voter)
+            })
+        initial.formatLevel = .healing
+        initial.intent = Intent(voters: size, isManaged: true)
+        let request = PeerMessage.StartServer(
+            cluster: census.ballot.catalogue, name: name, machine: Catalogue.registryName,
+            machineConfiguration: ByteBuffer(),
+            initial: initial, createdAt: .max)
+        do { _ = try createServer(request) } catch { return fail(census, error.message) }
+        for peer in initial.members.compactMap({ peersByID[$0.nodeID] }) { send(.startServer(request), to: peer) }
+    }
+
+    private func seed(_ server: HostedServer, with rows: [Registration]) {
+        guard server.core.readyToServe, mayAppend(server) else { return step(server, .triggerElection) }
+        for page in rows.pages(of: catalogueBatchSize) {
+            append(
+                CatalogueBatch(node: identity.id, stamp: registrar.nextStamp(), changes: page.map { .add($0) }),
+                to: server)
+        }
+        census?.seeded(through: server.core.lastIndex, in: server.core.term, at: now)
+    }
+
+    private func finish(_ finished: Census, names: Int) {
+        census = nil
+        // The founder's identity was drawn at random. If it crashes and founds again, the fleet gets the same one.
+        adopt(FleetID(high: identity.id.high, low: identity.id.low))
+        updateOwnRow { row in
+            row.facts.finished = finished.ballot
+            row.facts.fleetsCovered = UInt32(max(1, finished.fleets.count))
+        }
+        output.healing.append(.censusFinished(finished.ballot, names: names))
+    }
+
+    private func fail(_ failed: Census, _ reason: String) {
+        census = nil
+        nextCensus = now + cataloguePatience
+        output.healing.append(.censusFailed(failed.ballot, reason: reason))
+        // This catalogue was never in force, so it has no name of its own.
+        guard let server = servers[failed.ballot.catalogue] else { return }
+        delete(server)
+        for peer in server.creation.initial.members.compactMap({ peersByID[$0.nodeID] }) {
+            send(.deleteServer(server.clusterID), to: peer)
+        }
+    }
+}

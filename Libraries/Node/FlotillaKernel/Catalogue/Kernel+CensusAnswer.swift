@@ -1,0 +1,76 @@
+import FlotillaConsensus
+import FlotillaMachine
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// A node's part in a census. It promises the ballot, and from then on it believes no earlier catalogue. So each name that it
+/// was granted belongs to a server that it reports.
+extension Kernel {
+    func takePart(in ballot: Ballot, of electorate: UInt64, page: UInt32, for coordinator: NodeID) {
+        guard ballot >= rosterBook.standing.latest, electorate == rosterBook.standing.electorateHash,
+            ownRow.level >= .healing
+        else { return }
+        guard page == 0 else { return sendCensusPage(page, of: ballot) }
+        updateOwnRow { $0.facts.promised = ballot }
+        censusAnswer = CensusAnswer(ballot, to: coordinator)
+    }
+
+    /// Sends the first page once the promise is on disk, and the copies of earlier catalogues are read.
+    func answerCensus() {
+        guard let answer = censusAnswer else { return }
+        guard answer.ballot == rosterBook.standing.latest else { return censusAnswer = nil }
+        guard !answer.isTaken, rosterBook.isSaved else { return }
+        let copies = servers.catalogues.filter { !$0.isApplyStalled && $0.nextReplacementRequest == nil }
+        guard copies.allSatisfy({ $0.hasMachine && $0.applied >= $0.core.commitIndex }) else { return }
+        let parts = [CensusPage(rows: hostedRegistrations)] + copies.map(copy(of:))
+        censusAnswer?.take(parts)
+        sendCensusPage(0, of: answer.ballot)
+    }
+
+    private func sendCensusPage(_ number: UInt32, of ballot: Ballot) {
+        guard let answer = censusAnswer, answer.ballot == ballot, let page = answer[number] else { return }
+        send(.censusPage(ballot, page), to: answer.coordinator)
+        if page.isLast { censusAnswer = nil }
+    }
+
+    /// The names that this node's servers hold. A server that has had no leader may have been granted its name.
+    private var hostedRegistrations: [Registration] {
+        let holders = servers.filter { !$0.core.isRemoved && $0.core.committedEnd == nil }
+        let damaged = lost.values.compactMap(\.creation).sorted { $0.uid < $1.uid }
+        let rows =
+            holders.map {
+                Registration(
+                    name: $0.creation.clusterName, cluster: $0.clusterID,
+                    claimant: $0.core.commitIndex > .zero ? nil : identity.id)
+            }
+            + damaged.map { Registration(name: $0.clusterName, cluster: $0.clusterID) }
+        return rows.filter { !$0.name.isCatalogue }
+    }
+
+    /// The state of an earlier catalogue at the end of a server's log. Its last entries may have been committed by members that
+    /// are gone.
+    private func copy(of server: HostedServer) -> CensusPage {
+        seal(server)
+        var state = server.catalogue ?? Catalogue()
+        var index = server.applied.next
+        while index <= server.core.lastIndex {
+            if let batch = server.table.entry(at: index).flatMap(Self.batch(in:)) { state.apply(batch) }
+            index = index.next
+        }
+        var page = CensusPage(rows: state.registrations)
+        page.catalogue = server.clusterID
+        page.lastTerm = server.core.lastTerm
+        page.lastIndex = server.core.lastIndex
+        return page
+    }
+
+    private static func batch(in entry: ByteBuffer) -> CatalogueBatch? {
+        guard entry.getInteger(at: entry.readerIndex, as: UInt8.self) == EntryKind.command.rawValue else { return nil }
+        var command = entry
+        command.moveReaderIndex(
+            forwardBy: min(command.readableBytes, EntryHeader.byteCount + CommandPrefix.shortByteCount))
+        // Its leader has read it before it appended it.
+        return try? CatalogueBatch(wholePiece: command)
+    }
+}

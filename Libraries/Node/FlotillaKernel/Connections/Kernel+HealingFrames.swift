@@ -1,0 +1,67 @@
+import FlotillaAccess
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// The frames of `HealingMessage` and `HealingRequest`.
+extension Kernel {
+    /// Sends a message to a node; drops it if the node is not connected or has an earlier release.
+    func send(_ message: HealingMessage, to peer: Peer) {
+        guard peer.heals, let link = peer.link else { return }
+        link.write { $0.writeFrame(number: HealingMessage.frameType) { message.encodeBody(into: &$0) } }
+        markDirty(link)
+    }
+
+    /// Sends a message to any node. This one gets its own before the turn ends.
+    func send(_ message: HealingMessage, to node: NodeID) {
+        if let peer = peersByID[node] {
+            send(message, to: peer)
+        } else if node == identity.id {
+            messagesToSelf.append(message)
+        }
+    }
+
+    func receiveMessagesToSelf() {
+        for message in exchange(&messagesToSelf, with: []) { receive(message, from: identity.id) }
+    }
+
+    func receive(_ message: HealingMessage, from node: NodeID) {
+        switch message {
+        case .report(let report): fleetWatch.take(report, from: node, at: now)
+        case .chosenLeader(let uid, let term): if let server = servers[uid] { choose(server, for: term) }
+        case .strays(let strays): if let peer = peersByID[node], peer.isUp { receive(strays, from: peer) }
+        case .obsolete(let uids): deleteObsolete(uids)
+        case .dutyQuery(let round): send(.duties(duties(of: node), round: round), to: node)
+        case .duties(let duties, let round):
+            readiness.take(duties, of: round, from: node)
+            checkReadiness()
+        case .censusQuery(let ballot, let electorate, let page):
+            takePart(in: ballot, of: electorate, page: page, for: node)
+        case .censusPage(let ballot, let page): receive(page, of: ballot, from: node)
+        case .catalogueRequest(let catalogue, let batch, let names):
+            if batch.node == node { serve(batch, lookingUp: names, in: catalogue) }
+        case .catalogueReply(let stamp, let rows): receiveFromCatalogue(rows, for: stamp)
+        }
+    }
+
+    func receive(_ request: HealingRequest, correlation: UInt64, on link: Link) {
+        let ticket = ticket(correlation, on: link, timeout: request.timeoutMilliseconds)
+        if let refusal = refusal(of: request, on: link) ?? refusalOfCatalogue(request.place) {
+            return respond(.error(refusal), to: ticket)
+        }
+        if request.counterpart.admission == .clients(.admin) {
+            output.events.append(.changeRequested(link.caller, request.counterpart, of: cluster(of: request.place)))
+        }
+        switch request.action {
+        case .awaitReadiness(let store): awaitReadiness(with: store, ticket)
+        case .setIntent(let uid, let intent): withServer(uid, link, correlation) { setIntent(intent, of: $0, ticket) }
+        case .forgetCluster(let name, let isForced): forgetCluster(name, isForced: isForced, ticket)
+        case .forceShrink(let name, let uid):
+            if let uid, let refusal = refusal(ofOtherServerThan: uid, named: name) {
+                return respond(.error(refusal), to: ticket)
+            }
+            changeDurably(name, .shrink, ticket)
+        }
+    }
+}

@@ -1,0 +1,32 @@
+import FlotillaConsensus
+import FlotillaWire
+
+/// What follows from all rows of a roster together.
+struct FleetStanding {
+    /// The identities of the fleet, the lowest first; none before its first census.
+    let fleets: [FleetID]
+    /// The nodes that may have servers. All of them must take part in a census, and the first coordinates it.
+    let electorate: [NodeID]
+    /// Equal on nodes with equal electorates, and never 0.
+    let electorateHash: UInt64
+    let unforgotten: [NodeID]
+    /// The highest ballot that any node has promised.
+    let latest: Ballot
+    /// The catalogue in force; `nil` while a census is needed or under way.
+    let catalogue: ClusterID?
+
+    init(_ roster: Roster) {
+        fleets = roster.fleets.sorted()
+        electorate = roster.nodes.filter(\.mark.mayHaveServers).map(\.id)
+        unforgotten = roster.nodes.filter { $0.mark != .forgotten }.map(\.id)
+        electorateHash =
+            electorate.flatMap { [$0.high, $0.low] }.reduce(0) { hash, word in
+                var generator = SplitMix64(seed: hash ^ word)
+                return generator.next()
+            } | 1
+        let all = roster.nodes.reduce(into: FleetFacts()) { $0.merge($1.facts) }
+        latest = all.promised
+        let isInForce = all.finished > .zero && all.finished >= all.promised && all.fleetsCovered >= fleets.count
+        catalogue = isInForce ? all.finished.catalogue : nil
+    }
+}

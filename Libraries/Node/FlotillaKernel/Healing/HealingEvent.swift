@@ -1,0 +1,31 @@
+import FlotillaWire
+
+/// Something that the fleet has done by itself, for the log of the process. These are no cases of `KernelEvent`, since a new
+/// case would break the switches of programs.
+package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
+    case stepTaken(ClusterName, Planner.Step, reason: String)
+    case leaderBalanced(ClusterName, to: NodeName)
+    case leaderUnwilling(ClusterName, to: NodeName)
+    case fleetAdopted(FleetID)
+    case censusBegun(Ballot, reason: String)
+    case censusFailed(Ballot, reason: String)
+    case censusFinished(Ballot, names: Int)
+    case ready
+
+    package var description: String {
+        switch self {
+        case .stepTaken(let name, .add(let node), let reason): "adding \(name)@\(node), because \(reason)"
+        case .stepTaken(_, .move(let old, let node), let reason): "moving \(old.id) to \(node), because \(reason)"
+        case .stepTaken(_, .remove(let old), let reason): "removing \(old.id), because \(reason)"
+        case .leaderBalanced(let name, let node): "handing \(name) over to \(node), to spread the leaders"
+        case .leaderUnwilling(let name, let node): "handing \(name) over to \(node), which is more willing to lead"
+        case .fleetAdopted(let fleet): "this node belongs to fleet \(fleet)"
+        case .censusBegun(let ballot, let reason): "census \(ballot.number) begins, because \(reason)"
+        case .censusFailed(let ballot, let reason):
+            "census \(ballot.number) has failed, and will be repeated: \(reason)"
+        case .censusFinished(let ballot, let names):
+            "census \(ballot.number) has finished; names in the catalogue: \(names)"
+        case .ready: "this node has caught up in all clusters that count on it"
+        }
+    }
+}

@@ -1,0 +1,43 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+
+/// What nodes report to each other, and the view of the fleet that leaders plan with.
+extension Kernel {
+    /// Tells the other nodes if this node's report has changed.
+    func updateReport() {
+        var report = NodeReport()
+        report.silent = fleetWatch.longSilent(among: rosterBook.standing.unforgotten, at: now)
+        report.isTroubled = isFull || disk.slowSince != nil
+        report.electorate = isFounded || unmetPeers.isEmpty ? rosterBook.standing.electorateHash : 0
+        if let server = catalogueServer, server.core.readyToServe, !server.cannotServe {
+            report.catalogue = server.clusterID
+            report.term = server.core.term
+        }
+        guard report != fleetWatch[identity.id] else { return }
+        fleetWatch.take(report, from: identity.id, at: now)
+        for peer in peers { sendReport(to: peer) }
+    }
+
+    func sendReport(to peer: Peer) {
+        if let report = fleetWatch[identity.id] { send(.report(report), to: peer) }
+    }
+
+    /// Gives the planner the nodes as they are now.
+    func updatePlanner() {
+        let electorate = rosterBook.standing.electorate
+        var nodes: [NodeID: Planner.Node] = [:]
+        for row in roster.nodes {
+            var health = fleetWatch.health(of: row.id, in: electorate, at: now)
+            // The members of a node that has returned with another disk are rebuilt there.
+            if health == .dead, isUp(row.name) { health = .down }
+            var node = Planner.Node(name: row.name, zone: row.zone ?? "", health: health)
+            node.willingness = row.id == identity.id ? willingness : peersByID[row.id]?.willingness ?? .willing
+            node.takesMembers = row.mark == .active && row.level >= .healing && isCurrent(row)
+            node.isRetired =
+                row.mark != .active && (row.mark != .replaced || roster.currentDisk(of: row.name)?.mark != .active)
+            nodes[row.id] = node
+        }
+        reconciler.update(Planner(nodes), versionNews: versionNews)
+    }
+}

@@ -1,0 +1,53 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+
+/// Servers that their clusters have left. A server hears of its removal from the members that it knows, and all of these may
+/// have moved while its node was away. So it asks all nodes.
+extension Kernel {
+    func reportStrays() {
+        guard straySchedule.isDue(at: now) else { return }
+        let leaderless = servers.filter { ($0.core.leader == nil || $0.isRemovalHandled) && !$0.isStopped }
+        let strays = straySchedule.round(of: leaderless.map(\.uid), at: now).compactMap { servers[$0] }.map {
+            Stray(cluster: $0.clusterID, server: $0.uid, term: $0.core.term)
+        }
+        for page in strays.pages(of: Limits.clustersPerPage) {
+            for peer in peers where peer.isUp { send(.strays(page), to: peer) }
+        }
+    }
+
+    /// Has the leaders here tell servers of another node that they are no members.
+    func receive(_ strays: [Stray], from peer: Peer) {
+        var obsolete: [ServerUID] = []
+        for stray in strays {
+            // A much earlier term is from before a shrink, and so from another history.
+            guard let server = servers[stray.cluster], server.core.membershipRefusal == nil,
+                server.core.configuration.member(stray.server) == nil, stray.term <= server.core.term,
+                server.core.term.rawValue - stray.term.rawValue < RaftServer.termsSkipped / 2
+            else { continue }
+            // Two survivors that have each gone on alone have similar terms. Neither may remove the other's members.
+            if stray.term.rawValue < RaftServer.termsSkipped {
+                server.noteSender(stray.server, on: peer)
+                step(server, .peerState(stray.server, term: stray.term, leader: nil))
+            }
+            if server.core.configuration.isManaged, shortage(of: server) == nil { obsolete.append(stray.server) }
+        }
+        if !obsolete.isEmpty { send(.obsolete(obsolete), to: peer) }
+    }
+
+    /// Deletes servers that managed clusters have removed. No operator knows of these, so nobody else would.
+    func deleteObsolete(_ uids: [ServerUID]) {
+        guard isCurrent(ownRow) else { return }
+        for server in uids.filter(straySchedule.isOld).compactMap({ servers[$0] }) {
+            let isOut = server.core.isRemoved || !server.core.hasBeenMember && server.core.leader == nil
+            let isAllowed = configuration.healsAutomatically || server.isCatalogue
+            if isOut, isAllowed, !server.isDeleted, !hasUncancellableJob(server) { delete(server) }
+        }
+    }
+}
+
+extension Array {
+    func pages(of size: Int) -> [[Element]] {
+        stride(from: 0, to: count, by: size).map { Array(self[$0...].prefix(size)) }
+    }
+}

@@ -1,0 +1,134 @@
+import FlotillaConsensus
+import FlotillaMachine
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// Clients that wait until this node is ready. A rollout that waits for this on each node never takes a second vote away.
+extension Kernel {
+    /// Whether the node has been found ready.
+    package var isReady: Bool { readiness.obstacle == nil }
+
+    /// - Parameter store: a cluster in which the node must be sound, even if that has no leader.
+    func awaitReadiness(with store: ClusterName?, _ ticket: RequestTicket) {
+        wait(ticket, for: store, in: &readinessWaiters)
+        checkReadiness()
+    }
+
+    func checkReadiness() {
+        guard !readinessWaiters.isEmpty else { return }
+        let waiters = readinessWaiters.takeAll().filter { links[$0.ticket.link] != nil }.map {
+            ($0, obstacle(toStore: $0.awaited))
+        }
+        if !isReady, waiters.contains(where: { $0.1 == nil }) { examineReadiness() }
+        for ((ticket, store), own) in waiters {
+            switch own ?? readiness.obstacle {
+            case nil: respond(.done, to: ticket)
+            case let reason? where ticket.deadline <= now:
+                respond(.error(FlotillaError(.notUpToDate, reason)), to: ticket)
+            default: readinessWaiters.add(ticket, for: store)
+            }
+        }
+    }
+
+    private func obstacle(toStore store: ClusterName?) -> String? {
+        guard let store else {
+            // A fleet may be about to dial this node. A store's own program finds that out.
+            let isEarly = isBlank && now < startedAt + configuration.redialDelay.upperBound * 2
+            return isEarly ? "it has just started, without data and without peers" : nil
+        }
+        guard let server = servers[store] ?? stopped[store] else { return "this node has no member yet" }
+        // Nothing more can be expected of a removed member.
+        return server.core.isRemoved ? nil : trouble(of: server)
+    }
+
+    private func examineReadiness() {
+        if let obstacle = obstacleOfNode { return readiness.block(obstacle) }
+        let up = [identity.id] + peers.filter { $0.isUp && $0.heals }.compactMap(\.id)
+        for node in readiness.nodesToAsk(among: up, at: now) {
+            send(.dutyQuery(round: readiness.roundNumber), to: node)
+        }
+        guard let duties = readiness.finishRound(of: up, at: now) else { return }
+        let hasMembers = servers.contains {
+            !$0.isCatalogue && !$0.core.isRemoved && $0.core.lastIndex > .zero && $0.core.configuration.isVoter($0.uid)
+        }
+        guard !hasMembers || duties.contains(where: { !$0.cluster.isCatalogue }) else {
+            return readiness.block("none of its clusters has a leader and applies entries")
+        }
+        let troubles = duties.compactMap { duty -> String? in
+            guard let uid = duty.member else { return "\(duty.cluster) is still to grow onto this node" }
+            guard let server = hosted(uid) else { return "its member of \(duty.cluster) is missing" }
+            return server.core.isRemoved ? nil : trouble(of: server)
+        }
+        readiness.conclude(troubles)
+        if isReady { output.healing.append(.ready) }
+    }
+
+    private var obstacleOfNode: String? {
+        if peers.contains(where: { !$0.wasTried && needsDial($0) }) { return "it is still connecting to other nodes" }
+        // Nodes of earlier releases report no clusters, but the roster shows a disk whose members they miss.
+        let isAfterOtherDisk =
+            peers.contains { $0.isUp && !$0.heals && $0.emptyNodes.contains(identity.name) }
+            || !isFounded && !ownRow.isUsed
+                && roster.nodes.contains { $0.name == identity.name && $0.isUsed && $0.mark.mayHaveServers }
+        guard isCurrent(ownRow), !isAfterOtherDisk else {
+            return
+                "the fleet counts on another disk of this node. Mount that, or run: flotilla node rebuild \(identity.name)"
+        }
+        if ownRow.level < fleetLevel { return "it is taking on format level \(fleetLevel)" }
+        let expected = Set(configuredPeers).filter {
+            !wasMet($0) || roster.currentDisk(of: $0)?.mark.mayHaveServers == true
+        }
+        let silent = expected.filter { !isUp($0) }.sorted().map(\.description)
+        guard counters.serversRecovered == 0, 2 * silent.count > expected.count else { return nil }
+        return "it has started without data, and these peers have not said whether they miss any: "
+            + silent.joined(separator: ", ")
+    }
+
+    private func trouble(of server: HostedServer) -> String? {
+        let (uid, members) = (server.uid, server.core.committedConfiguration)
+        let awaitsOther =
+            members.promotesInPairs && members.move == nil && members.members.count(where: \.isPromotable) == 1
+        let member = Readiness.Member(
+            id: server.creation.id, uid: uid, appliesEntries: !server.isStopped && !server.cannotServe,
+            hasItsRole: members.member(uid).map { !$0.isPromotable || awaitsOther } ?? false)
+        if member.appliesEntries, server.core.leader != nil, readiness.beginRead(on: uid) {
+            var ticket = WaitingReads.Ticket(
+                link: .none, body: ByteBuffer(), deadline: now + configuration.readPatience)
+            // Only this kernel calls the closure, so it is alive then.
+            ticket.look = { [unowned self] in readiness.endRead(on: uid, succeeded: (try? $0.get()) != nil) }
+            serve(ticket, .consistent, 0, by: server)
+        }
+        return readiness.trouble(of: member)
+    }
+
+    // MARK: For other nodes
+
+    /// The clusters here that count on a node's name, or are about to. One that is halted or has no majority counts on nobody:
+    /// waiting would not help it.
+    func duties(of node: NodeID) -> [Duty] {
+        guard let name = roster[node]?.name else { return [] }
+        updatePlanner()
+        let duties = servers.compactMap { server -> Duty? in
+            guard !server.isStopped, !server.core.isRemoved, server.failure == nil, server.core.endIndex == nil,
+                server.core.lastIndex > .zero, server.core.hasBeenMember,
+                !server.isCatalogue || server === catalogueServer,
+                knownLeader(of: server) != nil || server.core.seesMajority
+            else { return nil }
+            let member = server.core.configuration.members.first { $0.id.node == name }
+            guard member != nil || mayGrow(server, onto: node, named: name) else { return nil }
+            return Duty(cluster: server.creation.clusterName, member: member?.uid)
+        }
+        return Array(duties.prefix(Duty.limit))
+    }
+
+    private func mayGrow(_ server: HostedServer, onto node: NodeID, named name: NodeName) -> Bool {
+        let members = server.core.configuration
+        guard server.core.role == .leader, reconciler.planner[node]?.takesMembers == true,
+            server.isCatalogue || members.isManaged && members.intendedVoters < members.wantedVoters
+        else { return false }
+        let cluster = planned(server)
+        if case .take(.add, _) = decide(for: cluster) { return !cluster.unfit.contains(name) }
+        return false
+    }
+}

@@ -1,0 +1,33 @@
+import FlotillaStorage
+import FlotillaWire
+
+/// The rules of release 0.3. They hold until a fleet's first census has finished, which needs format level 2 on all nodes.
+extension Kernel {
+    /// Why the fleet may not start a cluster on nodes of its own choice; `nil` if it may.
+    ///
+    /// An earlier start of the same size has a majority of its members on disk. So one of them answers, as long as fewer
+    /// nodes are silent than that.
+    func obstacle(toChosen name: ClusterName, size: Int, silent: [Roster.Node]) -> String? {
+        let unknown = "nobody knows whether there is a cluster \(name) already"
+        guard unmetPeers.isEmpty else {
+            let names = unmetPeers.map(\.description).joined(separator: ", ")
+            return "\(unknown), since these configured nodes were never met: \(names). Start them, or name the nodes "
+                + "that are to have the cluster"
+        }
+        guard silent.count > size / 2 else { return nil }
+        return
+            "\(unknown), since these nodes are silent: \(list(silent)). Name the nodes that "
+            + "are to have the cluster, or say which are gone (flotilla node rebuild, flotilla node forget)"
+    }
+
+    /// Notes the nodes whose name another one has that has never had a server. Only that is a node which came back empty: a
+    /// used namesake may be of another fleet.
+    func noteEmptySuccessors() {
+        let unused = Dictionary(
+            grouping: roster.nodes.filter { !$0.isUsed && $0.zone != nil && $0.mark == .active }, by: \.name)
+        for peer in peers where !peer.isUp && unused[peer.name]?.contains(where: { $0.id != peer.id }) == true {
+            peer.hasEmptySuccessor = true
+        }
+    }
+
+}

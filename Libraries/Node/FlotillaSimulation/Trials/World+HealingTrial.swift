@@ -1,0 +1,161 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// A fleet that grows from one node to six in three zones, and then has troubles. Nobody moves a member. Programs call `create`
+/// for their clusters all the time.
+extension World {
+    /// The fleet's computers. The world has two more: one for another fleet, and one for an old disk of `n3`.
+    static let healingFleet = Array(0..<6)
+
+    /// Runs the world of this trial, which has no other phases.
+    func runHealing(_ trial: Trial) -> Bool {
+        for computer in computers {
+            computer.zone = "zone-\((computer.number == 7 ? 2 : computer.number) % 3)"
+            computer.peers = computer.number == 7 ? Self.healingFleet : []
+        }
+        report.count("trial: \(trial)")
+        var random = Randomness.of("details", seed: trial.seed)
+        let client = TrialClient(world: self)
+        defer { client.close() }
+        wait(1_000_000)
+        guard grow(client, &random), comesToRest(on: Self.healingFleet) else { return false }
+        let troubles = [
+            replaceDisks, loseZone, loseNode, bringOldHostBack, approachWithOtherFleet, shrinkQueue, reuseName,
+        ]
+        for trouble in random.shuffled(troubles).prefix(2) {
+            guard trouble(client, &random), createAll(client, &random), comesToRest(on: Self.healingFleet) else {
+                return false
+            }
+        }
+        return loseMostDisks(client, &random)
+    }
+
+    private func grow(_ client: TrialClient, _ random: inout Randomness) -> Bool {
+        computers[0].start()
+        guard serve([0]) else { return false }
+        for _ in 0..<random.number(2...5) { guard createAnother(client, &random) else { return false } }
+        guard
+            reached(
+                "found a fleet", advance(for: Self.healLimit) { self.computers[0].serving?.kernel?.isFounded == true })
+        else { return false }
+        for host in random.shuffled(Array(Self.healingFleet.dropFirst())) {
+            computers[host].peers = [0]
+            computers[host].start()
+            wait(random.time(0...random.pick([100_000_000, 3_000_000_000])))
+            guard random.chance(perMille: 400), serve([host]) else { continue }
+            let restarted = random.pick([0, 0, host])
+            turnOff(restarted, &random)
+            guard createAll(client, &random) else { return false }
+            turnOn(restarted, &random)
+        }
+        for host in Self.healingFleet { computers[host].peers = Self.healingFleet }
+        guard serve(Self.healingFleet), Self.healingFleet.allSatisfy({ becomesReady($0, client) }) else { return false }
+        // A pinned cluster with two members in one zone.
+        trialsHeld += 1
+        let request = startRequest(&random, on: [1, 2, 4])
+        checker.healing.names[request.name] = request.cluster
+        return start(request, by: client, at: 1)
+    }
+
+    // MARK: Creating
+
+    /// Does once what `create` does, at some node of the fleet.
+    ///
+    /// - Returns: the cluster that was found or started.
+    func create(_ name: ClusterName, _ client: TrialClient, _ random: inout Randomness) -> ClusterID? {
+        let up = Self.healingFleet.filter { computers[$0].serving != nil }
+        guard !up.isEmpty,
+            case .fleet(.search(let search))? = answer(
+                to: .fleet(.findCluster(name, size: 3)), of: random.pick(up), by: client)
+        else { return nil }
+        if let holder = search.holder { return holder.isAlive ? holder.cluster : nil }
+        let hosts = search.proposal.compactMap { node in computers.first { $0.name == node }?.number }
+        // A client's search may be old by the time of its start, so the start alone must keep the name.
+        guard search.obstacle.isEmpty || search.isRegistered, let first = hosts.first else { return nil }
+        var request = startRequest(
+            &random, settings: "\(random.bits())", on: hosts, timeoutMilliseconds: search.isRegistered ? 700 : 5_000)
+        request.name = name
+        request.mode = .chosen
+        request.intent = Intent(voters: 3, isManaged: true)
+        let asked = client.ask(.startCluster(request), of: first)
+        _ = advance(for: 6_000_000_000) { client.response(asked) != nil || client.isOver(asked) }
+        if case .clusterStarted(let started)? = client.response(asked) { return started.cluster }
+        return nil
+    }
+
+    /// Calls `create` for all clusters that exist. It may fail, but must start nothing.
+    func createAll(_ client: TrialClient, _ random: inout Randomness) -> Bool {
+        for name in checker.healing.names.keys.sorted() { _ = create(name, client, &random) }
+        return violation == nil
+    }
+
+    /// Creates a cluster whose name is free. That must succeed.
+    func createAnother(named name: ClusterName? = nil, _ client: TrialClient, _ random: inout Randomness) -> Bool {
+        trialsHeld += 1
+        let name = name ?? trialName
+        var cluster: ClusterID?
+        _ = advance(for: Self.healLimit, every: 200_000_000) {
+            cluster = create(name, client, &random)
+            return cluster != nil
+        }
+        guard let cluster else {
+            fail(.creation, "\(name) can't be created: \(stateOfCatalogues)")
+            return false
+        }
+        checker.healing.names[name] = cluster
+        return takesCommands(cluster, from: client)
+    }
+
+    private var stateOfCatalogues: String {
+        Set(computers.compactMap { $0.serving?.kernel?.catalogueServer?.creation.clusterID }).sorted().map(state(of:))
+            .joined()
+    }
+
+    // MARK: Waiting
+
+    /// Waits until a node says that it is ready, and checks that it is.
+    func becomesReady(_ host: Int, _ client: TrialClient) -> Bool {
+        let computer = computers[host]
+        let wasReady = computer.serving?.kernel?.isReady == true
+        let counting = checker.healing.names.values.sorted().filter { cluster in
+            leader(of: cluster)?.server.core.configuration.voters.contains { $0.id.node == computer.name } ?? false
+        }
+        let asked = client.ask(.awaitReadiness(store: nil), of: host)
+        _ = advance(for: 2 * Self.healLimit, every: 1_000_000) { client.response(asked) != nil }
+        guard reached("have \(computer.name) ready: \(said(client.response(asked)))", client.response(asked) == .done)
+        else { return false }
+        for cluster in counting where !wasReady {
+            let member = leader(of: cluster)?.server.core.configuration.members.first { $0.id.node == computer.name }
+            guard let member, !member.isVoter || !computer.hosts(member.nodeID) else { continue }
+            fail(.readiness, "\(computer.name) is ready without its vote: \(state(of: cluster))")
+        }
+        return true
+    }
+
+    /// Waits until each managed cluster has three voters in three zones on these nodes, and its best voter leads. From then on
+    /// nothing may change.
+    func comesToRest(on hosts: [Int]) -> Bool {
+        func isHealed(_ cluster: ClusterID) -> Bool {
+            guard let leader = leader(of: cluster)?.server, leader.core.membershipRefusal == nil else { return false }
+            let members = leader.core.configuration
+            let there = members.voters.filter { member in hosts.contains { computers[$0].hosts(member.nodeID) } }
+            let best = there.map { (Placement.rank(of: $0.id.node, for: leader.creation.clusterName), $0.uid) }.min(
+                by: <)
+            return best?.1 == leader.uid
+                && (!members.isManaged || members.members.count == 3 && there.count == 3 && crowding(of: members) == 0)
+        }
+        var last = (changes: -1, at: scheduler.now)
+        let rests = advance(for: 5 * Self.healLimit, every: 100_000_000) {
+            if checker.healing.changes != last.changes { last = (checker.healing.changes, scheduler.now) }
+            return scheduler.now >= last.at + 8_000_000_000 && checker.healing.names.values.allSatisfy(isHealed)
+        }
+        if !rests {
+            let sick = checker.healing.names.values.sorted().first { !isHealed($0) }
+            fail(.healing, sick.map { "a cluster does not heal: \(state(of: $0))" } ?? "the changes come to no end")
+        }
+        return rests
+    }
+}

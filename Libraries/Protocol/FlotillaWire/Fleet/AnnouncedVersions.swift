@@ -1,0 +1,43 @@
+import NIOCore
+
+/// The highest version of each state machine that a node could run at its last start. It must fit into a row of the roster,
+/// so it has hashes for names, and leaves out machines that have only version 0.
+package struct AnnouncedVersions: Equatable, Sendable, WireCodable {
+    private struct Entry: Equatable {
+        var key: UInt32
+        var highest: MachineVersion
+    }
+
+    /// How many machines it holds.
+    package static let limit = 128
+
+    private var entries: [Entry]
+
+    package init(_ machines: [(name: String, highest: MachineVersion)] = []) {
+        entries = machines.filter { $0.highest > 0 }.prefix(Self.limit).map {
+            Entry(key: Self.key($0.name), highest: $0.highest)
+        }
+    }
+
+    package var isEmpty: Bool { entries.isEmpty }
+
+    package subscript(machine: String) -> MachineVersion? {
+        let key = Self.key(machine)
+        return entries.filter { $0.key == key }.map(\.highest).min()
+    }
+
+    private static func key(_ name: String) -> UInt32 { UInt32(truncatingIfNeeded: Placement.hash(name)) }
+
+    package func encode(into buffer: inout ByteBuffer) {
+        buffer.writeList(entries) { buffer, entry in
+            buffer.writeLittle(entry.key)
+            buffer.writeLittle(entry.highest.rawValue)
+        }
+    }
+
+    package init(from reader: inout WireReader) throws(WireError) {
+        entries = try reader.list(limit: Self.limit) { (reader) throws(WireError) -> Entry in
+            Entry(key: try reader.integer(), highest: MachineVersion(try reader.integer()))
+        }
+    }
+}

@@ -1,0 +1,101 @@
+import NIOCore
+
+/// What nodes with `Hello.healingFeature` tell each other. All have one frame type, and begin with a byte for their kind.
+package enum HealingMessage: Equatable, Sendable {
+    /// Sent after connecting, and after each change.
+    case report(NodeReport)
+    /// An operator has chosen this server as the leader of a term.
+    case chosenLeader(ServerUID, Term)
+    /// Servers of the sender that have no leader. A leader answers with `removed` or `obsolete`, or not at all.
+    case strays([Stray])
+    /// Servers of the receiver that their managed clusters no longer need.
+    case obsolete([ServerUID])
+    /// Asks which clusters count on the sender's name.
+    case dutyQuery(round: UInt64)
+    case duties([Duty], round: UInt64)
+    /// Asks the receiver to promise a ballot, and for a page of its names.
+    case censusQuery(Ballot, electorate: UInt64, page: UInt32)
+    case censusPage(Ballot, CensusPage)
+    /// Asks the leader of a catalogue to commit changes, and then to look names up.
+    case catalogueRequest(ClusterID, CatalogueBatch, [ClusterName])
+    /// The clusters of each name; `nil` if the sender does not lead. The changes may be committed even then.
+    case catalogueReply(CatalogueBatch.Stamp, [[ClusterID]]?)
+
+    /// The type of their frames. It is no case of `FrameType`, since a new case would break the switches of programs.
+    package static let frameType: UInt8 = 56
+
+    private var kind: UInt8 {
+        switch self {
+        case .report: 0
+        case .chosenLeader: 1
+        case .strays: 2
+        case .obsolete: 3
+        case .dutyQuery: 4
+        case .duties: 5
+        case .censusQuery: 6
+        case .censusPage: 7
+        case .catalogueRequest: 8
+        case .catalogueReply: 9
+        }
+    }
+
+    package func encodeBody(into buffer: inout ByteBuffer) {
+        buffer.writeLittle(kind)
+        switch self {
+        case .report(let report): report.encode(into: &buffer)
+        case .chosenLeader(let server, let term):
+            buffer.writeIdentifier(server)
+            buffer.writeLittle(term.rawValue)
+        case .strays(let strays): buffer.writeList(strays) { $1.encode(into: &$0) }
+        case .obsolete(let servers): buffer.writeList(servers) { $0.writeIdentifier($1) }
+        case .dutyQuery(let round): buffer.writeLittle(round)
+        case .duties(let duties, let round):
+            buffer.writeList(duties) { $1.encode(into: &$0) }
+            buffer.writeLittle(round)
+        case .censusQuery(let ballot, let electorate, let page):
+            ballot.encode(into: &buffer)
+            buffer.writeLittle(electorate)
+            buffer.writeLittle(page)
+        case .censusPage(let ballot, let page):
+            ballot.encode(into: &buffer)
+            page.encode(into: &buffer)
+        case .catalogueRequest(let catalogue, let batch, let names):
+            buffer.writeIdentifier(catalogue)
+            batch.encode(into: &buffer)
+            buffer.writeList(names) { $0.writeText($1.description) }
+        case .catalogueReply(let stamp, let rows):
+            stamp.encode(into: &buffer)
+            buffer.writeBool(rows != nil)
+            if let rows { buffer.writeList(rows) { buffer, row in buffer.writeList(row) { $0.writeIdentifier($1) } } }
+        }
+    }
+
+    /// Reads the body of a frame; `nil` for a kind of a later release.
+    package static func decode(_ body: ByteBuffer) throws(WireError) -> HealingMessage? {
+        var reader = WireReader(body)
+        let page = Limits.clustersPerPage
+        switch try reader.integer(as: UInt8.self) {
+        case 0: return .report(try NodeReport(from: &reader))
+        case 1: return .chosenLeader(try reader.identifier(), try reader.term())
+        case 2: return .strays(try reader.values(limit: page))
+        case 3: return .obsolete(try reader.identifiers(limit: page))
+        case 4: return .dutyQuery(round: try reader.integer())
+        case 5: return .duties(try reader.values(limit: Duty.limit), round: try reader.integer())
+        case 6:
+            return .censusQuery(try Ballot(from: &reader), electorate: try reader.integer(), page: try reader.integer())
+        case 7: return .censusPage(try Ballot(from: &reader), try CensusPage(from: &reader))
+        case 8:
+            return .catalogueRequest(
+                try reader.identifier(), try CatalogueBatch(from: &reader),
+                try reader.list(limit: page) { (reader) throws(WireError) in try reader.clusterName() })
+        case 9:
+            let stamp = try CatalogueBatch.Stamp(from: &reader)
+            guard try reader.bool() else { return .catalogueReply(stamp, nil) }
+            let rows = try reader.list(limit: page) { (reader) throws(WireError) -> [ClusterID] in
+                try reader.identifiers(limit: Limits.members)
+            }
+            return .catalogueReply(stamp, rows)
+        default: return nil
+        }
+    }
+}

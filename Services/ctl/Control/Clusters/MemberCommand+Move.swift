@@ -1,0 +1,68 @@
+import ArgumentParser
+import FlotillaClient
+import FlotillaCommandLine
+import FlotillaMachines
+import FlotillaWire
+
+extension MemberCommand {
+    struct Move: ControlCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Moves a member to another node, and deletes its old data.",
+            discussion: """
+                The new member copies the data, and then takes the place of the old one. Clients notice nothing. If the command \
+                is interrupted, the leader finishes the move. A managed cluster stays managed, so it undoes a move that crowds a zone.
+                """)
+
+        @Argument(help: ArgumentHelp("The member, by its cluster and its node.", valueName: "cluster@node")) var member:
+            String
+        @Argument(help: ArgumentHelp("The node that is to get it.", valueName: "node")) var target: String?
+        @Flag(help: "Cancel the open move of the member.") var cancel = false
+        @OptionGroup var global: GlobalOptions
+
+        func validate() throws {
+            guard cancel == (target == nil) else { throw ValidationError("give either a node or --cancel") }
+            do { _ = (try ServerID(member), try target.map { try NodeName($0) }) } catch {
+                throw ValidationError("\(error)")
+            }
+        }
+
+        func execute(_ context: ControlContext) async throws {
+            let (server, target) = (
+                try await global.server(member, context), try await global.node(ifGiven: target, context)
+            )
+            let name = try ClusterName(server.name)
+            try await global.withClient(context, about: server.name) { client in
+                let cluster = client.cluster(name, of: Counter.self)
+                let members = try await cluster.members().configuration
+                guard let old = members.members.first(where: { $0.id == server }) else {
+                    throw FlotillaError(.unknownMember, "\(name) has no member \(server)")
+                }
+                guard let target else {
+                    try await cluster.cancelMove(of: old.uid)
+                    return try context.show("kept", server, as: global.output)
+                }
+                if let other = members.members.first(where: { $0.id.node == target }),
+                    members.move != .init(old: old.uid, new: other.uid)
+                {
+                    throw FlotillaError(.alreadyMember, "\(name) has a member on node \(target) already")
+                }
+                try await move(MemberMove(cluster: name, from: server.node, to: target), client, context)
+            }
+        }
+
+        private func move(_ wanted: MemberMove, _ client: FlotillaClient, _ context: ControlContext) async throws {
+            let isSourceUp = try await client.nodes().contains { $0.name == wanted.from }
+            let mover = MemberMover(client: client, name: wanted.cluster, from: wanted.from, isSourceUp: isSourceUp) {
+                members, refusing in
+                (members + refusing).contains(wanted.to) ? nil : wanted.to
+            }
+            let made = try await mover.run()
+            guard made == wanted else {
+                throw ControlFailure(
+                    ControlFailure.refused, "somebody else has \(made.map { "moved \($0)" } ?? "removed the member")")
+            }
+            if global.output == .text { context.output.line("moved \(wanted)") }
+            try MemberMoves(done: [wanted]).report(context, global.output)
+        }
+    }
+}

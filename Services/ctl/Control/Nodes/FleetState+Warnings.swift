@@ -1,0 +1,30 @@
+import FlotillaWire
+
+extension FleetState {
+    /// What `node status` says about the fleet as a whole.
+    var warnings: [String] {
+        func names(_ all: [some CustomStringConvertible]) -> String {
+            all.prefix(10).map(\.description).joined(separator: " ")
+                + (all.count > 10 ? " and \(all.count - 10) more" : "")
+        }
+        let short = clusters.compactMap(\.leading).filter { $0["short"] == 1 }
+        let reasons = Dictionary(grouping: short, by: \.note).sorted { $0.key < $1.key }
+        var warnings = reasons.prefix(10).map { "\(names($0.value.map(\.cluster))): \($0.key)" }
+        if reasons.count > 10 { warnings.append("\(short.count) clusters are short in all (flotilla cluster list)") }
+        let single = clusters.filter { $0.leading?["wanted_voters"] == 1 && $0.leading?["managed"] == 0 }.map(\.name)
+        if nodes.count >= 3, !single.isEmpty {
+            warnings.append("these clusters have one voter (flotilla cluster resize NAME --size 3): \(names(single))")
+        }
+        let alone = nodes.filter { $0["configured_peers"] == 0 && !$0.peers.isEmpty }.map(\.node.name)
+        if !alone.isEmpty {
+            warnings.append(
+                "these nodes have no 'peers', and would not find their fleet with an empty disk: \(names(alone))")
+        }
+        let cutOff = nodes.filter { $0["catalogue_unreachable"] == 1 }.map(\.node.name)
+        if !cutOff.isEmpty {
+            warnings.append(
+                "these nodes reach no leader of the catalogue of names, and create no clusters: \(names(cutOff))")
+        }
+        return warnings
+    }
+}

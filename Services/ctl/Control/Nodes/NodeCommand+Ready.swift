@@ -1,0 +1,72 @@
+import ArgumentParser
+import FlotillaClient
+import FlotillaCommandLine
+import FlotillaWire
+
+extension NodeCommand {
+    struct Ready: ControlCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Tells whether a node has caught up since its start: exits with 0 if it has, with 1 if not.",
+            discussion: """
+                A node is ready when it runs on the disk that the fleet counts on, and votes and has caught up in every cluster \
+                that counts on it. It then stays ready until it restarts. Use this as a readiness probe, and before you restart \
+                or replace the next node.
+                """)
+
+        @Argument(help: ArgumentHelp("The node; the one at the first endpoint by default.", valueName: "n1")) var node:
+            String?
+        @Flag(help: "Wait until it is, for as long as --timeout says; for ten minutes by default.") var wait = false
+        @OptionGroup var global: GlobalOptions
+
+        /// How long the node gets for one answer.
+        private static let patience = Duration.seconds(3)
+
+        func validate() throws {
+            do { _ = try node.map { try NodeName($0) } } catch { throw ValidationError("\(error)") }
+        }
+
+        func execute(_ context: ControlContext) async throws {
+            let name = try await global.node(ifGiven: node, context)
+            let title = try name?.description ?? global.addresses(context)[0].description
+            let end = ContinuousClock.now + (wait ? global.givenDuration ?? .seconds(600) : .zero)
+            var obstacle = try await check(name, until: end, context)
+            var told = ""
+            while let reason = obstacle, .now < end {
+                if exchange(&told, with: reason) != reason {
+                    context.errors.line("flotilla: waiting for \(title): \(reason)")
+                }
+                // Pause before asking again.
+                try await Task.sleep(for: .milliseconds(100))
+                obstacle = try await check(name, until: end, context)
+            }
+            if global.output == .json {
+                try context.json(ReadyView(node: title, ready: obstacle == nil, reason: obstacle))
+            } else if obstacle == nil {
+                context.output.line("\(title) is ready")
+            }
+            if let obstacle { throw ControlFailure(ControlFailure.refused, "\(title) is not ready: \(obstacle)") }
+        }
+
+        /// What is missing; `nil` if the node is ready. Until `end`, that includes a node that does not answer.
+        private func check(
+            _ name: NodeName?, until end: ContinuousClock.Instant, _ context: ControlContext
+        ) async throws -> String? {
+            let time = wait ? min(Self.patience, global.duration) : global.givenDuration ?? Self.patience
+            do {
+                try await global.withClient(context, { $0.timeout = time }, { try await $0.waitUntilReady(name) })
+                return nil
+            } catch let error as FlotillaError {
+                let isSilent = [.unreachable, .timeout, .outcomeUnknown, .shuttingDown].contains(error.code)
+                guard error.code == .notUpToDate || isSilent && .now < end else { throw error }
+                return error.message
+            }
+        }
+    }
+}
+
+/// What `node ready` prints as JSON.
+private struct ReadyView: Encodable {
+    var node: String
+    var ready: Bool
+    var reason: String?
+}

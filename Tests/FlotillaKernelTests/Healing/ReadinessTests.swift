@@ -1,0 +1,57 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+import Testing
+
+@testable import FlotillaKernel
+
+@Suite("A ready node")
+struct ReadinessTests {
+    @Test func `is one of a new fleet once a majority has met`() throws {
+        let fleet = try KernelFleet(3, heals: true)
+        for number in [2, 3] { fleet.kill(fleet[number]) }
+        #expect(fleet.obstacle(of: 1)?.hasSuffix("miss any: n2, n3") == true)
+        try fleet.restart(2)
+        #expect(fleet.obstacle(of: 1) == nil)
+    }
+
+    @Test func `needs a working cluster after all nodes were down, and then stays ready`() throws {
+        let fleet = try KernelFleet.healing("aaa")
+        try fleet.create()
+        for node in fleet.nodes { fleet.kill(node) }
+        try fleet.restart(1)
+        #expect(fleet.obstacle(of: 1) == "none of its clusters has a leader and applies entries")
+        try fleet.restart(2)
+        #expect(fleet.obstacle(of: 1) == nil)
+        fleet.kill(fleet[2])
+        #expect(fleet.obstacle(of: 1) == nil)
+    }
+
+    @Test func `has its votes back, so that all disks can be replaced in turn`() throws {
+        let fleet = try KernelFleet.healing("aaa")
+        let names = ["c", "d", "e"]
+        for name in names { try fleet.create(name) }
+        let fleets = fleet[1].kernel.roster.fleets
+        for number in 1...3 {
+            try fleet.replaceDisk(number)
+            #expect(fleet.obstacle(of: number)?.hasSuffix("flotilla node rebuild n\(number)") == true)
+            fleet.ask(.rebuildNode(fleet[number].name), at: number)
+            #expect(
+                fleet.obstacle(of: number, within: 9_000) == nil
+                    && names.allSatisfy { fleet.voters(of: $0) == [1, 2, 3] })
+        }
+        try fleet.create("f")
+        #expect(fleet[1].kernel.roster.fleets == fleets && fleet[1].kernel.rosterBook.standing.latest.number == 1)
+    }
+
+    @Test func `does not wait for a cluster without a majority, unless that is its store`() throws {
+        let fleet = try KernelFleet.healing("aaa")
+        try fleet.create()
+        try fleet.start("pair", on: [1, 3])
+        fleet.kill(fleet[3])
+        try fleet.restart(1)
+        #expect(fleet.obstacle(of: 1) == nil)
+        let answer = fleet.ask(.awaitReadiness(store: try ClusterName("pair")), at: 1)
+        #expect(answer?.failure?.message == "pair@n1 has not caught up with a leader")
+    }
+}

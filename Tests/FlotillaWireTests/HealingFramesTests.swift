@@ -1,0 +1,78 @@
+import FlotillaWire
+import NIOCore
+import Testing
+
+@Suite("What format level 2 adds to the wire")
+struct HealingFramesTests {
+    private let id = ClusterID(high: 1, low: 2)
+    private let uid = ServerUID(high: 3, low: 4)
+    private let node = NodeID(high: 5, low: 6)
+
+    private func check<Value: Equatable>(
+        _ value: Value, _ encode: (inout ByteBuffer) -> Void, _ decode: (ByteBuffer) throws -> Value?
+    ) throws {
+        var bytes = ByteBuffer()
+        encode(&bytes)
+        #expect(try decode(bytes) == value)
+        for length in 0..<bytes.readableBytes {
+            #expect((try? decode(ByteBuffer(bytes: bytes.readableBytesView.prefix(length)))) != value)
+        }
+    }
+
+    private func check<Value: Equatable & WireCodable>(_ value: Value) throws {
+        try check(value, value.encode) { bytes in
+            var reader = WireReader(bytes)
+            return try Value(from: &reader)
+        }
+    }
+
+    @Test func `messages and requests are read back, and unknown kinds are skipped`() throws {
+        let (name, ballot) = (try ClusterName("c"), Ballot(number: 7, catalogue: id))
+        let (row, stamp) = (
+            Registration(name: name, cluster: id, claimant: node), CatalogueBatch.Stamp(incarnation: 1, number: 2)
+        )
+        let batch = CatalogueBatch(
+            node: node, stamp: stamp, changes: [.claim(row), .add(row), .replace(row), .withdraw(id), .release(id)])
+        var report = NodeReport()
+        report.silent = [node]
+        report.catalogue = id
+        let messages: [HealingMessage] = [
+            .report(report), .chosenLeader(uid, Term(3)), .strays([Stray(cluster: id, server: uid, term: Term(1))]),
+            .obsolete([uid]),
+            .dutyQuery(round: 1), .duties([Duty(cluster: ClusterName(catalogue: id), member: nil)], round: 1),
+            .censusQuery(ballot, electorate: 9, page: 2), .censusPage(ballot, CensusPage(rows: [row])),
+            .catalogueRequest(id, batch, [name]),
+            .catalogueReply(stamp, nil), .catalogueReply(stamp, [[], [id]]),
+        ]
+        for message in messages { try check(message, message.encodeBody, HealingMessage.decode) }
+        let actions: [HealingRequest.Action] = [
+            .awaitReadiness(store: nil), .awaitReadiness(store: name),
+            .setIntent(uid, Intent(voters: 5, isManaged: true)),
+            .forgetCluster(name, isForced: true), .forceShrink(name, uid),
+        ]
+        for request in actions.map({ HealingRequest($0, timeoutMilliseconds: 9) }) {
+            try check(request, request.encodeBody, HealingRequest.decode)
+        }
+        #expect(
+            try HealingMessage.decode(ByteBuffer(bytes: [200])) == nil
+                && HealingRequest.decode(ByteBuffer(bytes: [200])) == nil)
+        #expect(
+            FrameType(rawValue: HealingMessage.frameType) == nil && FrameType(rawValue: HealingRequest.frameType) == nil
+        )
+    }
+
+    @Test func `the longest row fits the limit of earlier releases, and survives their copy of it`() throws {
+        let long = String(repeating: "n", count: Limits.nameBytes)
+        var old = Roster.Node(id: node, name: try NodeName(long), address: NodeAddress(host: long, port: 1))
+        old.zone = long
+        var row = old
+        row.facts.fleet = FleetID(high: 1, low: 1)
+        row.versions = AnnouncedVersions((0..<200).map { ("m\($0)", 2) })
+        try check(Roster([row]))
+        #expect(Roster([old, row]) == Roster([row]) && Roster([row, old]) == Roster([row]) && row.versions["m5"] == 2)
+    }
+
+    @Test func `no user can name a catalogue`() {
+        #expect(throws: NameError.self) { try ClusterName(ClusterName(catalogue: id).description) }
+    }
+}
