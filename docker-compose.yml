@@ -18,6 +18,7 @@
 # FLOTILLA_N1_PORT, FLOTILLA_N2_PORT, FLOTILLA_N3_PORT  ports of the nodes, the same inside and outside (7401 to 7403)
 # FLOTILLA_EXPORTER_PORT, FLOTILLA_ARCHIVER_PORT, PROMETHEUS_PORT, GRAFANA_PORT   (9464, 9465, 9090, 3000)
 # FLOTILLA_ETCD_PORT        port of the gateway, the same inside and outside                            (2379)
+# FLOTILLA_NEVER_CREATE     true for a gateway that never starts an empty store                         (false)
 # FLOTILLA_TLS              accept, or off for nodes that encrypt nothing                               (accept)
 # FLOTILLA_INTERVAL, FLOTILLA_KEEP                      seconds between two snapshots, snapshots kept (300, 10)
 # FLOTILLA_LOG_LEVEL, FLOTILLA_LOG_FORMAT               (info, text)
@@ -67,7 +68,7 @@ x-health: &health
   interval: 5s
   timeout: 5s
   retries: 6
-  # A node reads its log before it serves.
+  # A node is healthy once it has read its log, and has caught up in all clusters that count on it.
   start_period: 1h
 
 services:
@@ -118,7 +119,7 @@ services:
       certs: {condition: service_completed_successfully}
     healthcheck:
       <<: *health
-      test: [CMD, flotilla, cluster, list, --endpoints, "127.0.0.1:${FLOTILLA_N1_PORT:-7401}", --timeout, "4"]
+      test: [CMD, flotilla, node, ready, --endpoints, "127.0.0.1:${FLOTILLA_N1_PORT:-7401}", --timeout, "3"]
 
   n2:
     <<: *flotilla
@@ -133,7 +134,7 @@ services:
     depends_on: *certs
     healthcheck:
       <<: *health
-      test: [CMD, flotilla, cluster, list, --endpoints, "127.0.0.1:${FLOTILLA_N2_PORT:-7402}", --timeout, "4"]
+      test: [CMD, flotilla, node, ready, --endpoints, "127.0.0.1:${FLOTILLA_N2_PORT:-7402}", --timeout, "3"]
 
   n3:
     <<: *flotilla
@@ -148,7 +149,7 @@ services:
     depends_on: *certs
     healthcheck:
       <<: *health
-      test: [CMD, flotilla, cluster, list, --endpoints, "127.0.0.1:${FLOTILLA_N3_PORT:-7403}", --timeout, "4"]
+      test: [CMD, flotilla, node, ready, --endpoints, "127.0.0.1:${FLOTILLA_N3_PORT:-7403}", --timeout, "3"]
 
   archiver:
     <<: *flotilla
@@ -163,10 +164,8 @@ services:
       FLOTILLA_LOG_FORMAT: ${FLOTILLA_LOG_FORMAT:-text}
     ports: ["${FLOTILLA_BIND:-127.0.0.1}:${FLOTILLA_ARCHIVER_PORT:-9465}:9465"]
     volumes: ["archive:/var/lib/flotilla"]
-    depends_on: &nodes
-      n1: {condition: service_healthy}
-      n2: {condition: service_healthy}
-      n3: {condition: service_healthy}
+    # These don't wait until the nodes are ready, since a repair needs them.
+    depends_on: &nodes [n1, n2, n3]
     healthcheck:
       <<: *health
       test: [CMD, http-ok, 127.0.0.1, "9465"]
@@ -195,6 +194,7 @@ services:
       FLOTILLA_LISTEN: 0.0.0.0:${FLOTILLA_ETCD_PORT:-2379}
       FLOTILLA_ADVERTISE_CLIENT_URL: http://${FLOTILLA_ADVERTISE_HOST:-etcd}:${FLOTILLA_ETCD_PORT:-2379}
       FLOTILLA_METRICS_LISTEN: 0.0.0.0:9466
+      FLOTILLA_NEVER_CREATE:
       FLOTILLA_LOG_LEVEL: ${FLOTILLA_LOG_LEVEL:-info}
       FLOTILLA_LOG_FORMAT: ${FLOTILLA_LOG_FORMAT:-text}
     ports: ["${FLOTILLA_BIND:-127.0.0.1}:${FLOTILLA_ETCD_PORT:-2379}:${FLOTILLA_ETCD_PORT:-2379}"]
@@ -202,7 +202,7 @@ services:
     depends_on: *nodes
     healthcheck:
       <<: *health
-      test: [CMD, http-ok, 127.0.0.1, "9466"]
+      test: [CMD, http-ok, 127.0.0.1, "9466", /readyz]
 
   prometheus:
     image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}

@@ -44,6 +44,8 @@ spec:
             - {name: FLOTILLA_LISTEN, value: "0.0.0.0:2379"}
             - {name: FLOTILLA_ADVERTISE_CLIENT_URL, value: "https://flotilla-etcd.$(NAMESPACE).svc:2379"}
             - {name: FLOTILLA_METRICS_LISTEN, value: "0.0.0.0:9466"}
+            # Set this to "true" once the store exists. Otherwise a fleet that has lost all its volumes gets an empty one.
+            - {name: FLOTILLA_NEVER_CREATE, value: "false"}
             - {name: FLOTILLA_ACCESS_FILE, value: /etc/flotilla/rights/access}
             - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}
           envFrom: [configMapRef: {name: flotilla}]
@@ -51,7 +53,7 @@ spec:
             - {name: metrics, containerPort: 9466}
             - {name: client, containerPort: 2379}
           readinessProbe:
-            httpGet: {path: /healthz, port: metrics, scheme: HTTPS}
+            httpGet: {path: /readyz, port: metrics, scheme: HTTPS}
             periodSeconds: 10
             timeoutSeconds: 5
           livenessProbe:
@@ -74,6 +76,16 @@ spec:
         - {name: certs, secret: {secretName: flotilla-certs-etcd, defaultMode: 0440}}
         - {name: rights, configMap: {name: flotilla-access}}
         - {name: tmp, emptyDir: {}}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: flotilla-etcd
+  labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: etcd}
 ---
 apiVersion: v1
 kind: Service

@@ -79,7 +79,7 @@ metadata:
 spec:
   serviceName: flotilla
   replicas: 3
-  # All may start at once: none waits for another. Updates go one by one all the same, each until it is ready.
+  # All must start at once, since none becomes ready alone. Updates still go one by one, each until it is ready.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: node}
@@ -169,8 +169,9 @@ spec:
             tcpSocket: {port: flotilla}
             periodSeconds: 2
             failureThreshold: 1000000
+          # A rollout or an eviction takes the next pod only when this one has its votes back.
           readinessProbe:
-            exec: {command: [flotilla, cluster, list, --endpoints, "127.0.0.1:7401", --timeout, "4"]}
+            exec: {command: [flotilla, node, ready, --endpoints, "127.0.0.1:7401", --timeout, "3"]}
             periodSeconds: 10
             timeoutSeconds: 5
           livenessProbe:

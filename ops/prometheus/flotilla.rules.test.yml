@@ -125,6 +125,24 @@ tests:
           - {labels: '{alertname="FlotillaDuplicateName", severity="critical", node="n4"}', value: 1}
       - {expr: 'ALERTS', eval_time: 16m, exp_samples: []}
 
+  - name: clusters that don't heal, and a catalogue without a leader
+    interval: 10s
+    input_series:
+      - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
+      # The first shortage heals within five minutes, and the first election takes a moment.
+      - {series: flotilla_clusters_short, values: '7x29 0x29 2x119 0x20'}
+      - {series: 'flotilla_catalogue_unreachable{node="n1"}', values: '1x2 0x116 1x59 0x20'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 4m50s, exp_samples: []}
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 24m, exp_samples: []}
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 26m
+        exp_samples:
+          - {labels: '{alertname="FlotillaClusterShort", severity="warning"}', value: 1}
+          - {labels: '{alertname="FlotillaCatalogueUnreachable", severity="warning"}', value: 1}
+      - {expr: 'ALERTS', eval_time: 32m, exp_samples: []}
+
   - name: all nodes go at once
     interval: 10s
     input_series:

@@ -98,6 +98,25 @@ groups:
             Clients may write to different clusters under one name, and new clients fail with ambiguous_name. Nothing is merged
             or stopped. `flotilla cluster list` names the identities. Look at each cluster with --id, copy what you need, and
             delete the other one: `flotilla cluster delete NAME --id ID`.
+      - alert: FlotillaClusterShort
+        expr: flotilla_clusters_short > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillaclustershort
+          summary: "{{ $value }} clusters have fewer voters than they should"
+          description: >-
+            They survive fewer failures than was asked for. `flotilla cluster list` says what each waits for.
+      - alert: FlotillaCatalogueUnreachable
+        expr: flotilla_catalogue_unreachable > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillacatalogueunreachable
+          summary: "{{ $labels.node }} reaches no leader of the catalogue of names"
+          description: >-
+            Existing clusters work, but programs can't create new ones there. Start the nodes that are down, or rebuild or
+            forget those whose disks are gone.
       - alert: FlotillaLeadersUnsteady
         expr: sum(increase(flotilla_elections_total[10m])) / (max(flotilla_clusters) > 0) > 3
         for: 5m
