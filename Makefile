@@ -5,7 +5,7 @@ SHELL := /bin/bash
 .PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-trees \
 	benchmarks simulate simulate-coverage models mutants chaos soak compose-test programs package install clean \
 	check api-check docs fleet etcd-clients etcd-messages test-sources test-build test-units test-clocked test-end-to-end \
-	test-deployment test-soak test-etcd test-worlds test-pieces test-outside
+	test-deployment test-soak test-etcd test-fleet test-worlds test-pieces test-outside
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
 	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/ThreeNodes
@@ -29,11 +29,11 @@ PIECES := -debug-info-format none --disable-index-store --package-path Benchmark
 FLEET := FlotillaCommand,FlotillaNodeCommand,FlotillaArchiverCommand,FlotillaExporterCommand
 EXAMPLES := Bank,BankNode,Discovery,Jobs,LockWorker,SeatsNode,ShopServer
 # The suites that wait for clocks run one after the other, so that they don't take each other's processors.
-SUITES := test-units+test-clocked+test-end-to-end+test-deployment+test-soak+test-etcd
+SUITES := test-units+test-clocked+test-end-to-end+test-deployment+test-soak+test-etcd+test-fleet
 # These builds include flotilla-etcd, as those of the tests do.
 build programs test-debug: export FLOTILLA_WITH_ETCD := 1
-# Runs modules of Tests/Etcd.
-ETCD_TESTS := PYTHONPATH=Tests/Etcd python3 -B -m unittest --verbose
+# Runs modules of Tests/Etcd and Tests/Fleet.
+PYTHON_TESTS := PYTHONPATH=Tests/Etcd:Tests/Fleet python3 -B -m unittest --verbose
 
 help: ## lists the targets
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/:.*## /\t/' | expand -t 20
@@ -108,7 +108,10 @@ test-soak:
 	FLOTILLA_SOAK_SECONDS=1 Tests/scripts/run-tests --filter SlowLinksSoakTests
 
 test-etcd:
-	FLOTILLA_BIN=.build/tested/release $(ETCD_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults
+	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults
+
+test-fleet:
+	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_runbook test_operators
 
 test-worlds:
 	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..$(WORLDS)
@@ -212,12 +215,13 @@ chaos: ## kills nodes of three under load for ten minutes; nothing acknowledged 
 	Tests/scripts/build-tests
 	FLOTILLA_CHAOS_SECONDS=$${FLOTILLA_CHAOS_SECONDS:-600} Tests/scripts/run-tests --filter ChaosTests
 
-soak: ## operators, lock holders and queue workers under faults, then slow links; half an hour each (FLOTILLA_SOAK_SECONDS=1800)
+soak: ## operators and applications under faults, slow links, and a fleet that grows; half an hour each (FLOTILLA_SOAK_SECONDS=1800)
 	ops/need-packages $(LIBRARIES)
 	Tests/scripts/build-tests
 	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SoakTests --skip SlowLinks
 	# Its greedy client would leave the operators of the other fleets too little processor time.
 	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SlowLinksSoakTests
+	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_growth
 
 etcd-clients: ## Kubernetes, Patroni and other clients of etcd under faults, for 45 minutes (FLOTILLA_SOAK_SECONDS=1800)
 	ops/need-packages $(LIBRARIES) $(TOOLS) patroni postgresql python3-etcd python3-venv
@@ -226,7 +230,7 @@ etcd-clients: ## Kubernetes, Patroni and other clients of etcd under faults, for
 		{ echo "install micromamba, or set KUBERNETES_BIN to a folder with kube-apiserver and kubectl 1.34" >&2; exit 1; }
 	[ -n "$${FLOTILLA_BIN:-}" ] || $(MAKE) --no-print-directory build
 	FLOTILLA_TEST_REQUESTS=100000 FLOTILLA_TEST_FAULTS=60 \
-		$(ETCD_TESTS) test_comparison test_faults test_etcdctl_load test_kubernetes test_python_clients test_patroni
+		$(PYTHON_TESTS) test_comparison test_faults test_etcdctl_load test_kubernetes test_python_clients test_patroni
 
 etcd-messages: ## generates Services/etcd/Messages from Services/etcd/Protos
 	ops/need-packages protobuf-compiler

@@ -6,7 +6,7 @@ import Foundation
 /// A program with a node in its process, which keeps a counter for each tenant in a cluster of its own.
 ///
 /// Its arguments are its address, the address to listen on, its data directory, and the addresses of all hosts. It
-/// prints `added TENANT SUM` for each addition that is acknowledged.
+/// prints `added TENANT SUM` for each addition that is acknowledged. `TENANT_ZONE` names its zone.
 @main
 struct TenantHost {
     /// A new tenant appears after so many seconds. All hosts read the same clock, so they create its cluster together.
@@ -17,6 +17,8 @@ struct TenantHost {
         let listen = try NodeAddress(arguments[2])
         let store = try StoreService(at: arguments[1], among: Array(arguments[4...]), in: arguments[3]) { node in
             node.listen = listen
+            node.kernel.zone = ProcessInfo.processInfo.environment["TENANT_ZONE"] ?? ""
+            node.kernel.replaceAfter = .seconds(30)
             node.walFileBytes = 1 << 20
             node.kernel.commandBytes = 65_536
             // The disk of a busy machine must not end the node.
@@ -32,10 +34,11 @@ struct TenantHost {
 
     private static func serveTenants(_ store: StoreService) async throws {
         try await store.waitForLeader()
+        say("serving tenants")
         while true {
             let newest = Int(Date().timeIntervalSince1970) / tenantInterval
             // Older tenants come back too, so a host also meets clusters that others created while it was away.
-            let tenant = "tenant-\(newest - (Bool.random() ? 0 : Int.random(in: 1...3)))"
+            let tenant = "tenant-\(Bool.random() ? newest : Bool.random() ? 0 : newest - .random(in: 1...3))"
             do {
                 let counter = try await store.client.create(tenant, machine: "counter", of: Counter.self)
                 say("added \(tenant) \(try await counter.add())")

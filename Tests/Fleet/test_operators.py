@@ -1,0 +1,59 @@
+"""The commands by which operators size and move clusters, and what they are shown."""
+
+import unittest
+
+from hosts import BIN, free_address, until
+from json_client import Client
+from nodes import Nodes
+
+
+class OperatorTests(unittest.TestCase):
+    def test_a_short_cluster_is_shown_everywhere_with_its_reason(self):
+        with Nodes() as fleet:
+            address = free_address()
+            fleet.start("exporter", BIN / "flotilla-exporter", "--listen", address, "--endpoints", fleet.endpoints)
+            page, reason = Client(f"http://{address}"), "short: 3 of 5 voters; no other node can take a member"
+            fleet.create("kv", "--members n1")
+            self.assertIn("these clusters have one voter", fleet.flotilla("node status 2>&1"))
+            fleet.flotilla("cluster resize kv --size 5")
+            until("the list has it", lambda: reason in fleet.flotilla("cluster list"))
+            self.assertIn(f"kv: {reason}", fleet.flotilla("node status 2>&1"))
+            until("the page has it", lambda: reason in page.request("GET", "/fleet.json")[1])
+            self.assertEqual(page.metric("flotilla_clusters_short"), 1)
+            fleet.flotilla("cluster resize --short --size 3")
+            self.assertNotIn("short", fleet.flotilla("cluster list"))
+
+    def test_a_move_keeps_the_intent_and_a_removal_pins(self):
+        with Nodes("aaaa") as fleet:
+            fleet.create("kv", "--members n1,n2,n3")
+            fleet.flotilla("cluster resize --all")
+            self.assertIn("not being moved", fleet.flotilla("member move kv@n1 --cancel", status=1))
+            self.assertIn("already", fleet.flotilla("member move kv@n1 n2", status=1))
+            fleet.flotilla("member move kv@n1 n4")
+            self.assertEqual(fleet.voters("kv"), ["n2", "n3", "n4"])
+            self.assertTrue(fleet.json("cluster list")[0]["managed"])
+            fleet.flotilla("member remove kv@n2")
+            self.assertFalse(fleet.json("cluster list")[0]["managed"])
+
+    def test_no_node_may_stop_beside_a_drained_one(self):
+        with Nodes() as fleet:
+            fleet.create("kv")
+            fleet.flotilla("node can-stop n2 --wait")
+            fleet.flotilla("node drain n1")
+            self.assertIn("kv@n1 is drained", fleet.flotilla("node can-stop n2", status=1))
+
+    def test_a_rebalance_keeps_voters_in_their_zones_beside_non_voters(self):
+        with Nodes("abcbb") as fleet:
+            names = [f"c{number}" for number in range(6)]
+            for name in names:
+                fleet.create(name, "--members n1,n2,n3")
+                fleet.flotilla(f"member add {name}@n4 --non-voter")
+            self.assertIn("moved", fleet.flotilla("rebalance"))
+            for name in names:
+                self.assertLessEqual({"n1", "n3"}, set(fleet.voters(name)))
+
+    def test_an_empty_node_without_peers_is_not_believed_while_another_endpoint_is_silent(self):
+        with Nodes("a") as fleet:
+            start = f"cluster start kv --size 1 --timeout 3 --endpoints {fleet.endpoints},{free_address()}"
+            self.assertIn("only empty nodes without peers answer", fleet.flotilla(start, status=4))
+            self.assertEqual(fleet.json("cluster list"), [])
