@@ -97,7 +97,7 @@ class GrowthTests(unittest.TestCase):
         lost = [host for host in self.hosts if host.zone == zone]
         for host in lost:
             host.kill()
-        self.wait("its hosts count as dead", lambda: any("is dead" in each.get("short", "") for each in self.clusters()))
+        self.wait("its hosts are dead", lambda: any("is dead" in each.get("short", "") for each in self.clusters()))
         self.wait_for_new_counter()
         self.start(*lost)
 
