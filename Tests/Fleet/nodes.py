@@ -21,7 +21,7 @@ class Nodes(Group):
         for zone, (name, address) in zip(zones, self.addresses.items(), strict=True):
             self.nodes[name] = self.start(
                 name, BIN / "flotilla-node", "--name", name, "--listen", address, "--data-dir", self.folder / name,
-                "--zone", zone, "--wal-max-size-bytes", 4 << 20, "--command-max-bytes", 1 << 20, *peers, *flags)
+                "--zone", zone, "--wal-max-size-bytes", 8 << 20, "--command-max-bytes", 1 << 20, *peers, *flags)
         for name in self.nodes:
             self.wait_for(name)
 
