@@ -63,6 +63,15 @@ struct HealingValuesTests {
                 && [659, 660].map { tenure.avoided(at: at($0)).count } == [1, 0])
     }
 
+    @Test(arguments: [(false, [6, 9, 18, 60, 120, 180, 240, 300]), (true, [60, 120, 240])])
+    func `a server without a leader asks soon, and a removed one ever more rarely`(isRemoved: Bool, seconds: [Int]) {
+        var schedule = StraySchedule()
+        let asked = stride(from: 3, through: 300, by: 3).filter {
+            !schedule.round(of: [(ServerUID(high: 1, low: 1), isRemoved)], at: at($0)).isEmpty
+        }
+        #expect(asked == seconds)
+    }
+
     @Test func `readiness takes neither a missing nor a late answer for one`() {
         var readiness = Readiness()
         let asked = [0, 1, 10].map { readiness.nodesToAsk(among: nodes, at: at($0)).count }

@@ -48,10 +48,14 @@ import Testing
     }
 
     private func isQuiet(_ fleet: KernelFleet) -> Bool {
-        for node in fleet.nodes { node.sentToPeers = [] }
+        for node in fleet.nodes {
+            node.sentToPeers = []
+            node.healingFramesSent = 0
+        }
         fleet.run(milliseconds: 5_000)
         let types = Set(fleet.nodes.flatMap(\.sentToPeers).map(\.rawValue))
         return types.isSubset(of: [FrameType.ping.rawValue, FrameType.pong.rawValue])
+            && fleet.nodes.allSatisfy { $0.healingFramesSent == 0 }
     }
 
     @Test func `a fourth member joins, catches up and gets its vote, and an idle cluster sends nothing`() throws {

@@ -48,7 +48,9 @@ final class KernelFleet {
         var healing: [HealingEvent] = []
         /// Why its kernel wants the node to end; `nil` if it doesn't.
         var failure: StorageError?
-        /// The types of all frames that it has sent to other nodes.
+        /// How many frames with a `HealingMessage` it has sent. These have no `FrameType`.
+        var healingFramesSent = 0
+        /// The types of all other frames that it has sent to other nodes.
         var sentToPeers: [FrameType] = []
 
         init(name: NodeName, id: NodeID, address: NodeAddress, kernel: Kernel) {
@@ -356,6 +358,7 @@ final class KernelFleet {
             let type = rest.getInteger(at: rest.readerIndex + 4, as: UInt8.self)
         {
             if let known = FrameType(rawValue: type) { node.sentToPeers.append(known) }
+            if type == HealingMessage.frameType { node.healingFramesSent += 1 }
             rest.moveReaderIndex(forwardBy: Int(length) + 4)
         }
     }

@@ -8,7 +8,8 @@ extension Kernel {
     func reportStrays() {
         guard straySchedule.isDue(at: now) else { return }
         let leaderless = servers.filter { ($0.core.leader == nil || $0.isRemovalHandled) && !$0.isStopped }
-        let strays = straySchedule.round(of: leaderless.map(\.uid), at: now).compactMap { servers[$0] }.map {
+        let asking = straySchedule.round(of: leaderless.map { ($0.uid, $0.isRemovalHandled) }, at: now)
+        let strays = asking.compactMap { servers[$0] }.map {
             Stray(cluster: $0.clusterID, server: $0.uid, term: $0.core.term)
         }
         for page in strays.pages(of: Limits.clustersPerPage) {

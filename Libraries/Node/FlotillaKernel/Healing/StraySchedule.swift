@@ -4,8 +4,7 @@ import FlotillaWire
 /// Decides when servers without a leader ask all nodes whether their clusters still need them.
 struct StraySchedule {
     private static let interval = Duration.seconds(3)
-    /// After its first questions, a server asks only in every twentieth round.
-    private static let slowRounds = 20
+    private static let roundsInMinute = 20
 
     private var next = Instant(nanoseconds: 0)
     /// In how many rounds in a row each server has had no leader.
@@ -14,14 +13,18 @@ struct StraySchedule {
     func isDue(at now: Instant) -> Bool { next <= now }
 
     /// Takes all servers that have no leader, and returns those that ask now.
-    mutating func round(of servers: [ServerUID], at now: Instant) -> [ServerUID] {
+    mutating func round(of servers: [(uid: ServerUID, isRemoved: Bool)], at now: Instant) -> [ServerUID] {
         next = now + Self.interval
-        rounds = Dictionary(servers.map { ($0, rounds[$0, default: 0] + 1) }, uniquingKeysWith: max)
-        return servers.filter {
-            rounds[$0].map { [2, 3, 6].contains($0) || $0.isMultiple(of: Self.slowRounds) } ?? false
-        }
+        rounds = Dictionary(servers.map { ($0.uid, rounds[$0.uid, default: 0] + 1) }, uniquingKeysWith: max)
+        return servers.filter { Self.asks(in: rounds[$0.uid, default: 0], isRemoved: $0.isRemoved) }.map(\.uid)
+    }
+
+    /// A removed server only asks whether its data may go. It doubles its pauses, since a pinned cluster never says so.
+    private static func asks(in round: Int, isRemoved: Bool) -> Bool {
+        let (minutes, rest) = round.quotientAndRemainder(dividingBy: roundsInMinute)
+        return isRemoved ? rest == 0 && minutes.nonzeroBitCount == 1 : rest == 0 || [2, 3, 6].contains(round)
     }
 
     /// Whether a server has had no leader for about a minute.
-    func isOld(_ server: ServerUID) -> Bool { rounds[server, default: 0] >= Self.slowRounds }
+    func isOld(_ server: ServerUID) -> Bool { rounds[server, default: 0] >= Self.roundsInMinute }
 }
