@@ -47,6 +47,10 @@ import Testing
         #expect((fleet[1].configuration.move == nil) == (removed != 2))
     }
 
+    @Test func `the level does not rise during a move`() {
+        #expect(moving().change(.raiseLevel(.healing), at: 1) == .notPermitted)
+    }
+
     @Test func `the level never falls, and a shrink keeps it but drops the move`() {
         let fleet = moving()
         #expect(fleet.change(.raiseLevel(.original), at: 1) == nil)

@@ -59,7 +59,7 @@ extension ClusterConfiguration {
             changed.move = Move(old: uid, new: new.uid)
         case .raiseLevel(let level):
             // The level decides how the votes of an open move count.
-            guard move == nil else { throw .notPermitted }
+            guard move == nil || level <= formatLevel else { throw .notPermitted }
             changed.formatLevel = max(formatLevel, level)
             if intent == nil { changed.pin() }
         }
