@@ -101,7 +101,7 @@ import Testing
             try await cluster["n1"].ended()
             let right = try await run("flotilla", ["doctor", directory])
             #expect(right.status == 0 && right.error.isEmpty, "\(right.output)")
-            #expect(right.output.contains("1 server, "))
+            #expect(right.output.contains("2 servers, "), "kv and the catalogue")
             let file = cluster.dataDirectory(1).appending(path: "wal/0000000000000001.wal")
             var bytes = try Data(contentsOf: file)
             // With its length before it: two letters alone may stand in some identity or checksum.

@@ -188,16 +188,17 @@ final class PretendedFleet: Sendable {
             peers: nodes.filter { $0.name != node }.map {
                 NodeOverview.Peer(name: $0.name, address: $0.address, isUp: !down.contains($0.name), values: [])
             },
-            servers: clusters.filter { $0.isOn(node) }.map { server(of: $0, on: node) }, zone: zones[node] ?? "",
-            release: .current)
+            servers: clusters.filter { $0.isOn(node) }.map { server(of: $0, on: node, down: down) },
+            zone: zones[node] ?? "", release: .current)
     }
 
-    private func server(of cluster: Cluster, on node: NodeName) -> NodeOverview.Server {
+    private func server(of cluster: Cluster, on node: NodeName, down: Set<NodeName>) -> NodeOverview.Server {
         NodeOverview.Server(
             id: ServerID(cluster: cluster.name, node: node), uid: uid(cluster, node), cluster: cluster.name,
             machine: "kv",
             state: cluster.states[node] ?? (cluster.leader == node ? "leader" : "follower"),
-            leader: ServerID(cluster: cluster.name, node: cluster.leader), note: "",
+            leader: down.contains(cluster.leader) ? nil : ServerID(cluster: cluster.name, node: cluster.leader),
+            note: "",
             values: [
                 NamedValue("voters", cluster.alone.contains(node) ? 1 : UInt64(cluster.members.count)),
                 NamedValue("commit_index", 10_000),

@@ -53,9 +53,9 @@ import Testing
         fleet.run(milliseconds: 3_000)
         #expect(levels(fleet) == [.original])
         try upgrade(3...3, of: fleet)
-        #expect(fleet.run { levels(fleet) == [.moves] })
+        #expect(fleet.run { levels(fleet) == [.highest] })
         for number in 1...3 { try fleet.restart(number) }
-        #expect(levels(fleet) == [.moves])
+        #expect(levels(fleet) == [.highest])
     }
 
     @Test(arguments: [MachineUpgrade.manual, .quorum])
@@ -121,7 +121,7 @@ import Testing
         try fleet.addNode("n4", peers: ["n1": 1])
         #expect(fleet.run { fleet.sees(1, 4) })
         let error = try fleet.changeMembers(.add(on: fleet[4].name, .voter))?.failure
-        #expect(error?.code == .clusterChangeNotPermitted && error?.message.contains("format level 1") == true)
+        #expect(error?.code == .clusterChangeNotPermitted && error?.message.contains("format level 2") == true)
         try fleet.start("d", on: [1, 4])
         fleet.run(milliseconds: 2_000)
         #expect(fleet.server("d", on: 4)?.core.configuration.formatLevel == .original)
