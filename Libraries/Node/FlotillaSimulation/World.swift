@@ -105,8 +105,9 @@ package final class World {
     var progress: Int { Int(min(1_000, scheduler.now * 1_000 / plan.options.activeNanoseconds)) }
 
     /// The newest machine version that a process started now can run. New releases appear during the fault phase.
+    /// A healing fleet has no such phase, and all its nodes have the newest code.
     var newestVersion: MachineVersion {
-        plan.options.upgrades ? MachineVersion(UInt32(min(3, progress / 250))) : 0
+        plan.options.heals ? 3 : plan.options.upgrades ? MachineVersion(UInt32(min(3, progress / 250))) : 0
     }
 
     /// Whether the history is so long that more requests would only slow the run down.

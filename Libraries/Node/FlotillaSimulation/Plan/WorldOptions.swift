@@ -266,8 +266,6 @@ extension WorldOptions {
         clients = 0
         keepsCatalogue = true
         heals = true
-        // All nodes have the newest code from the start.
-        upgrades = true
         activeNanoseconds = 1_000
         rebuildMilliseconds = rebuildMilliseconds.map { _ in 8_000 }
         network.chaos = SimulatedNetwork.Settings().chaos

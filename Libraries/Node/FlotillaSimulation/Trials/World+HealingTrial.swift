@@ -20,7 +20,6 @@ extension World {
         var random = Randomness.of("details", seed: trial.seed)
         let client = TrialClient(world: self)
         defer { client.close() }
-        wait(1_000_000)
         guard grow(client, &random), comesToRest(on: Self.healingFleet) else { return false }
         let troubles = [
             replaceDisks, loseZone, loseNode, bringOldHostBack, approachWithOtherFleet, shrinkQueue, reuseName,
@@ -123,8 +122,13 @@ extension World {
         let counting = checker.healing.names.values.sorted().filter { cluster in
             leader(of: cluster)?.server.core.configuration.voters.contains { $0.id.node == computer.name } ?? false
         }
-        let asked = client.ask(.awaitReadiness(store: nil), of: host)
-        _ = advance(for: 2 * Self.healLimit, every: 1_000_000) { client.response(asked) != nil }
+        var asked = client.ask(.awaitReadiness(store: nil), of: host)
+        _ = advance(for: 2 * Self.healLimit, every: 1_000_000) {
+            guard client.response(asked) == nil else { return true }
+            // The connection was one to an earlier process of the node.
+            if client.isOver(asked) { asked = client.ask(.awaitReadiness(store: nil), of: host) }
+            return false
+        }
         guard reached("have \(computer.name) ready: \(said(client.response(asked)))", client.response(asked) == .done)
         else { return false }
         for cluster in counting where !wasReady {
