@@ -69,7 +69,7 @@ final class Tenant: Sendable {
     }
 
     private func stayLinked() async {
-        var logged: EtcdError?
+        var logged: Set<String> = []
         repeat {
             do {
                 let link = try await findCluster()
@@ -78,7 +78,7 @@ final class Tenant: Sendable {
                 _ = try await link.process(announcement)
                 logger.info("the store is served at \(url)")
                 state.withLock { $0.isReady = true }
-                logged = nil
+                logged = []
                 for try await case .sessionChanged in messages { _ = try await link.process(announcement) }
             } catch {
                 let failure = EtcdError(error)
@@ -87,10 +87,10 @@ final class Tenant: Sendable {
                     state.failure = failure
                     if isGone { state.isReady = false }
                 }
-                if failure != logged, !Task.isCancelled {
+                // Clients get one error for all reasons why a store is gone, but the operator needs each of them.
+                if logged.insert(isGone ? "\(error)" : "\(failure)").inserted, !Task.isCancelled {
                     logger.warning("the cluster can't be used; retrying: \(error)\(isGone ? cure : "")")
                 }
-                logged = failure
             }
         } while (try? await Task.sleep(for: .milliseconds(500))) != nil
     }
@@ -124,7 +124,7 @@ final class Tenant: Sendable {
     private func checkSuccessor(_ tree: ClusterClient<Tree>, at revision: Int64, of known: StoreLink) async throws {
         guard revision >= known.revision else {
             throw FlotillaError(
-                .unknownCluster, "another cluster has the name, at revision \(revision) after \(known.revision)")
+                .unknownCluster, "another cluster has the name, and its revision is below \(known.revision)")
         }
         let server = try await client.servers(named: try await tree.members().leader)?.first
         // Any program may have created a managed cluster. For a pinned one, an operator has named the nodes.
