@@ -44,6 +44,17 @@ struct ReadinessTests {
         #expect(fleet[1].kernel.roster.fleets == fleets && fleet[1].kernel.rosterBook.standing.latest.number == 1)
     }
 
+    @Test func `is not an empty one in a fleet that has lost its majority`() throws {
+        let fleet = try KernelFleet.healing("aaa")
+        try fleet.create()
+        fleet.kill(fleet[3])
+        try fleet.replaceDisk(2)
+        fleet.ask(.rebuildNode(fleet[2].name), at: 2)
+        #expect(fleet.obstacle(of: 2) == "it has no members, and the catalogue of names has no leader")
+        try fleet.restart(3)
+        #expect(fleet.obstacle(of: 2, within: 9_000) == nil && fleet.voters() == [1, 2, 3])
+    }
+
     @Test func `does not wait for a cluster without a majority, unless that is its store`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create()

@@ -55,6 +55,10 @@ extension Kernel {
         guard !hasMembers || duties.contains(where: { !$0.cluster.isCatalogue }) else {
             return readiness.block("none of its clusters has a leader and applies entries")
         }
+        // Clusters without a majority report no duties. An empty node must not take that for having none.
+        guard hasMembers || !isFounded || registrar.target != nil else {
+            return readiness.block("it has no members, and the catalogue of names has no leader")
+        }
         let troubles = duties.compactMap { duty -> String? in
             guard let uid = duty.member else { return "\(duty.cluster) is still to grow onto this node" }
             guard let server = hosted(uid) else { return "its member of \(duty.cluster) is missing" }

@@ -15,11 +15,13 @@ extension NodeCommand {
 
         @Argument(help: ArgumentHelp("The node; the one at the first endpoint by default.", valueName: "n1")) var node:
             String?
-        @Flag(help: "Wait until it is, for as long as --timeout says; for ten minutes by default.") var wait = false
+        @Flag(help: "Wait until it is, for as long as --timeout says; for 15 minutes by default.") var wait = false
         @OptionGroup var global: GlobalOptions
 
         /// How long the node gets for one answer.
         private static let patience = Duration.seconds(3)
+        /// By default the fleet waits for ten minutes before it rebuilds an empty node.
+        private static let longestWait = Duration.seconds(900)
 
         func validate() throws {
             do { _ = try node.map { try NodeName($0) } } catch { throw ValidationError("\(error)") }
@@ -28,7 +30,7 @@ extension NodeCommand {
         func execute(_ context: ControlContext) async throws {
             let name = try await global.node(ifGiven: node, context)
             let title = try name?.description ?? global.addresses(context)[0].description
-            let end = ContinuousClock.now + (wait ? global.givenDuration ?? .seconds(600) : .zero)
+            let end = ContinuousClock.now + (wait ? global.givenDuration ?? Self.longestWait : .zero)
             var obstacle = try await check(name, until: end, context)
             var told = ""
             while let reason = obstacle, .now < end {
