@@ -35,6 +35,13 @@ class OperatorTests(unittest.TestCase):
             fleet.flotilla("member remove kv@n2")
             self.assertFalse(fleet.json("cluster list")[0]["managed"])
 
+    def test_a_resize_of_all_clusters_leaves_the_store_pinned(self):
+        with Nodes() as fleet:
+            for name in ("kv", "store"):
+                fleet.create(name, "--members n1,n2,n3")
+            self.assertIn("store is left as it is", fleet.flotilla("cluster resize --all 2>&1"))
+            self.assertEqual([each["managed"] for each in fleet.json("cluster list")], [True, False])
+
     def test_no_node_may_stop_beside_a_drained_one(self):
         with Nodes() as fleet:
             fleet.create("kv")

@@ -14,7 +14,7 @@ struct ResizeCommand: ControlCommand {
             """)
 
     @Argument(help: "The cluster's name.") var name: String?
-    @Flag(help: "All clusters.") var all = false
+    @Flag(help: "All clusters but the store.") var all = false
     @Flag(help: "All clusters that are short of voters, as after 'flotilla server shrink'.") var short = false
     @Option(help: ArgumentHelp("How many voters; by default as many as it should have so far.", valueName: "number"))
     var size: Int?
@@ -38,8 +38,15 @@ struct ResizeCommand: ControlCommand {
             if let name { return try show([await resize(try ClusterName(name), client)], context) }
             let list = try await client.clusterList()
             // Without a leader nobody knows whether a cluster is short, so it is tried and reported.
-            let meant = list.clusters.filter {
+            var meant = list.clusters.filter {
                 list.presence(of: $0.id) == .running && (all || $0.leader == nil || list.shortage(of: $0.id) != nil)
+            }
+            let store = try Store.defaultID()
+            if meant.contains(where: { $0.name == store }) {
+                meant.removeAll { $0.name == store }
+                context.errors.line(
+                    "flotilla: \(store) is left as it is, since a store has a member on each host. If it is an ordinary "
+                        + "cluster: flotilla cluster resize \(store)")
             }
             let results = try await EachCluster(meant.map(\.name)) { try await resize($0, client) }
             try show(results.done, context)
