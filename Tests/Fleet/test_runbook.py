@@ -56,7 +56,13 @@ class RunbookTests(unittest.TestCase):
         fleet.restart("n1")
         fleet.wait_for("n1")
         fleet.replace_disks("n2", "n3")
-        self.assertIn("would be alone: kv@n1\nwould be alone: tree@n1\n", fleet.shell(commands("A lost majority")))
+        # A readiness probe asks after each command.
+        probe = "\nflotilla node ready n2 --timeout 1 >/dev/null || true\n"
+        script = commands("A lost majority").replace("\n", probe)
+        self.assertIn("would be alone: kv@n1\nwould be alone: tree@n1\n", fleet.shell(script))
+        self.assertEqual([fleet.voters("kv"), fleet.voters("tree")], [ALL, ALL])
+        for command in ("cluster list", "node status", "server shrink --all"):
+            self.assertIn("(flotilla cluster forget): gone\n", fleet.flotilla(f"{command} 2>&1"))
         self.assertRegex(fleet.flotilla("history --cluster tree"), r"revision=\d{16}")
         fleet.create("new")
         self.assertIn("exists, but is unreachable", fleet.flotilla("cluster start gone --timeout 2", status=4))

@@ -48,7 +48,10 @@ final class TestNodeHandler: ChannelInboundHandler {
     }
 
     private func receive(_ header: FrameHeader, _ body: ByteBuffer, _ context: ChannelHandlerContext) throws {
-        guard let node, let type = FrameType(rawValue: header.type) else { return }
+        guard let node else { return }
+        // As a node does that is too old to know the question.
+        let unsupported = Reaction.respond(.error(FlotillaError(.unsupported, "frames of type \(header.type)")))
+        guard let type = FrameType(rawValue: header.type) else { return perform([unsupported], header, context) }
         switch type {
         case .hello:
             greet(node, context)
@@ -64,12 +67,8 @@ final class TestNodeHandler: ChannelInboundHandler {
             perform(node.react(to: received), header, context)
         default:
             guard let request = try ClientRequest.decode(type, body: body) else { return }
-            var reactions = node.react(to: .request(request))
-            if request.isNewerThanFirstRelease, reactions.isEmpty {
-                // As a node does that is too old to know the question.
-                reactions = [.respond(.error(FlotillaError(.unsupported, "frames of type \(header.type)")))]
-            }
-            perform(reactions, header, context)
+            let reactions = node.react(to: .request(request))
+            perform(request.isNewerThanFirstRelease && reactions.isEmpty ? [unsupported] : reactions, header, context)
         }
     }
 

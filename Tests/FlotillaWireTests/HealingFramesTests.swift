@@ -48,7 +48,8 @@ struct HealingFramesTests {
         let actions: [HealingRequest.Action] = [
             .awaitReadiness(store: nil), .awaitReadiness(store: name),
             .setIntent(uid, Intent(voters: 5, isManaged: true)),
-            .forgetCluster(name, isForced: true), .forceShrink(name, uid),
+            .forgetCluster(name, isForced: true), .forceShrink(name, uid), .listNames(after: nil),
+            .listNames(after: name),
         ]
         for request in actions.map({ HealingRequest($0, timeoutMilliseconds: 9) }) {
             try check(request, request.encodeBody, HealingRequest.decode)

@@ -125,6 +125,22 @@ tests:
           - {labels: '{alertname="FlotillaDuplicateName", severity="critical", node="n4"}', value: 1}
       - {expr: 'ALERTS', eval_time: 16m, exp_samples: []}
 
+  - name: clusters that only the catalogue knows
+    interval: 10s
+    input_series:
+      - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x100'}
+      - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x100'}
+      - {series: 'flotilla_catalogue_names{node="n1"}', values: '9x100'}
+      - {series: 'flotilla_catalogue_names{node="n2"}', values: '0x100'}
+      # First a node restarts, and later its disk is lost.
+      - {series: flotilla_clusters, values: '7x11 9x17 7x70'}
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 9m, exp_samples: []}
+      - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
+        eval_time: 11m
+        exp_samples:
+          - {labels: '{alertname="FlotillaClusterLost", severity="critical"}', value: 1}
+
   - name: clusters that don't heal, and a catalogue without a leader
     interval: 10s
     input_series:

@@ -87,6 +87,16 @@ groups:
             is gone, its members are replaced after ten minutes, or at once after `flotilla node rebuild {{ $labels.peer }}`.
             While several nodes are empty nothing is replaced: mount the right disks first. Stop no other node until this is over.
       # Clusters that all have one member don't count: each node may have a store of its own.
+      - alert: FlotillaClusterLost
+        expr: max without (node) (flotilla_catalogue_names) - flotilla_clusters > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/runbook.md#flotillaclusterlost
+          summary: "{{ $value }} clusters have no member on any node that answers"
+          description: >-
+            Their clients get unreachable. Start their nodes, mount their disks, or restore them. `flotilla cluster list`
+            names them once all nodes answer.
       - alert: FlotillaDuplicateName
         expr: flotilla_duplicate_names > 0
         for: 1m

@@ -177,7 +177,7 @@ extension NodeRuntime {
         let wait = patience.map { "are replaced after \($0.inSeconds), and" } ?? "are replaced only"
         logger.error(
             """
-            node \(node) came back with an empty data directory; clusters that miss a member there: \(members). If its disk is \
+            node \(node) came back with an empty or a replaced data directory; clusters that miss a member there: \(members). If its disk is \
             not mounted, mount it and start the node again. If the disk is gone, the members \(wait) at once after: flotilla \
             node rebuild \(node)
             """)

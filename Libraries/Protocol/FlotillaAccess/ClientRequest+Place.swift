@@ -57,7 +57,7 @@ extension HealingRequest {
     /// What it is about.
     package var place: RequestPlace {
         switch action {
-        case .awaitReadiness: .node
+        case .awaitReadiness, .listNames: .node
         case .setIntent(let server, _): .server(server)
         case .forgetCluster(let name, _), .forceShrink(let name, _): .cluster(name)
         }
@@ -70,6 +70,7 @@ extension HealingRequest {
         case .setIntent: .changeMembers
         case .forgetCluster: .deleteCluster
         case .forceShrink: .controlServer
+        case .listNames: .listClusters
         }
     }
 }

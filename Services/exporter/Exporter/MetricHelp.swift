@@ -18,6 +18,7 @@ enum MetricHelp {
         "candidate_disk": "1 while the fleet counts on another disk of the node.",
         "catalogue_unreachable": "1 while the node knows no leader of the catalogue of names, and creates no clusters.",
         "catalogue_voters": "Voters of the catalogue of names, if the node has a member of it.",
+        "catalogue_names": "Names in the catalogue, if the node leads it.",
         "catalogue_vote": "1 if the node votes in the catalogue of names and knows its leader.",
         "wanted_voters": "Voters that the server's cluster should have.",
         "managed": "1 if the fleet chooses the nodes of the server's cluster, 0 if it is pinned.",

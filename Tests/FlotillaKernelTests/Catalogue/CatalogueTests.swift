@@ -37,6 +37,17 @@ struct CatalogueTests {
         #expect(fleet.ask(.forgetCluster(name, isForced: true), at: 1)?.failure?.code == .refused)
     }
 
+    @Test func `lists the name of a cluster that no node has, on its leader only`() throws {
+        let fleet = try fleetWithSilentCluster()
+        try fleet.replaceDisk(3)
+        try #require(fleet.run { fleet.hasCatalogue(at: 1) })
+        let lists = (1...3).compactMap { number -> [String]? in
+            guard case .clusters(let page)? = fleet.ask(.listNames(after: nil), at: number) else { return nil }
+            return page.clusters.map(\.name.description)
+        }
+        #expect(lists == [["c"]])
+    }
+
     @Test func `lets clusters be created while a zone is down`() throws {
         let fleet = try KernelFleet.healing("aabbcc")
         try fleet.create()

@@ -38,6 +38,16 @@ struct CatalogueValuesTests {
         #expect(states == [[1], [1], [1], [1], [], [3], [3, 4], [3, 4], [5]])
     }
 
+    @Test func `its pages have each name once, in order`() throws {
+        var catalogue = Catalogue()
+        for (number, name) in zip(UInt64(1)..., ["c", "a", "b", "a"]) {
+            _ = try catalogue.apply(.add(row(number, name)), by: 1, number: number)
+        }
+        let pages = [nil, try ClusterName("b")].map { catalogue.page(after: $0, of: 2) }
+        #expect(pages.map { $0.clusters.map(\.name.description) } == [["a", "b"], ["c"]])
+        #expect(pages.map(\.more) == [true, false])
+    }
+
     @Test func `a late claim revives nothing, even after a snapshot`() throws {
         var (catalogue, copy) = (Catalogue(), Catalogue())
         for number: UInt64 in 10...2_500 {

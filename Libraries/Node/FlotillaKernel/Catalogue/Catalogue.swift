@@ -1,5 +1,6 @@
 import FlotillaMachine
 import FlotillaWire
+import HeapModule
 import NIOCore
 
 /// The state machine that knows which clusters have which names. It knows no members, so moves never change it.
@@ -18,6 +19,17 @@ package struct Catalogue: StateMachine {
 
     package func clusters(named name: ClusterName) -> [ClusterID] {
         Set(rows[name, default: []].map(\.cluster)).sorted()
+    }
+
+    var nameCount: Int { rows.count }
+
+    /// The next names in order, each with one of its clusters. A heap saves sorting all names for each page.
+    func page(after last: ClusterName?, of count: Int = Limits.clustersPerPage) -> ClusterPage {
+        var rest = Heap(rows.keys.filter { name in last.map { name > $0 } ?? true })
+        let clusters = (0..<count).compactMap { _ in rest.popMin().flatMap { rows[$0]?.first } }.map {
+            ClusterPage.Cluster(id: $0.cluster, name: $0.name, machine: "", leader: nil, members: [])
+        }
+        return ClusterPage(clusters: clusters, more: !rest.isEmpty)
     }
 
     /// In order of their names.

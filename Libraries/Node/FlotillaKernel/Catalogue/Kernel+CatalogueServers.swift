@@ -58,6 +58,16 @@ extension Kernel {
         }
     }
 
+    /// The state of the catalogue, if this node leads it and has applied all that earlier leaders have committed.
+    private var ledCatalogue: Catalogue? {
+        catalogueServer.flatMap { $0.core.readyToServe && $0.appliedTerm == $0.core.term ? $0.catalogue : nil }
+    }
+
+    func registeredNames(after last: ClusterName?) -> ClientResponse {
+        ledCatalogue.map { .clusters($0.page(after: last)) }
+            ?? .error(FlotillaError(.notLeader, "node \(identity.name) does not lead the catalogue of names"))
+    }
+
     /// What overviews show of the catalogue.
     var catalogueValues: [NamedValue] {
         let server = catalogueServer.flatMap { $0.core.isRemoved ? nil : $0 }
@@ -67,6 +77,7 @@ extension Kernel {
         return [
             NamedValue("catalogue_unreachable", isFounded && registrar.target == nil ? 1 : 0),
             NamedValue("catalogue_voters", UInt64(server?.core.configuration.seats ?? 0)),
+            NamedValue("catalogue_names", UInt64(ledCatalogue?.nameCount ?? 0)),
             NamedValue("catalogue_vote", isSound == true ? 1 : 0),
         ]
     }

@@ -57,6 +57,7 @@ extension Kernel {
         case .awaitReadiness(let store): awaitReadiness(with: store, ticket)
         case .setIntent(let uid, let intent): withServer(uid, link, correlation) { setIntent(intent, of: $0, ticket) }
         case .forgetCluster(let name, let isForced): forgetCluster(name, isForced: isForced, ticket)
+        case .listNames(let last): respond(registeredNames(after: last), to: ticket)
         case .forceShrink(let name, let uid):
             if let uid, let refusal = refusal(ofOtherServerThan: uid, named: name) {
                 return respond(.error(refusal), to: ticket)

@@ -29,5 +29,4 @@ extension Kernel {
             peer.hasEmptySuccessor = true
         }
     }
-
 }

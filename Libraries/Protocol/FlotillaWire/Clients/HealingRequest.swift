@@ -11,6 +11,9 @@ package struct HealingRequest: Equatable, Sendable {
         case forgetCluster(ClusterName, isForced: Bool)
         /// Shrinks a cluster to a server even if that sees a leader or a majority.
         case forceShrink(ClusterName, ServerUID?)
+        /// Asks the leader of the catalogue for a page of its names. This one is answered by `clusters`, without machines and
+        /// members.
+        case listNames(after: ClusterName?)
     }
 
     /// The type of their frames. It is no case of `FrameType`, since a new case would break the switches of programs.
@@ -42,6 +45,10 @@ package struct HealingRequest: Equatable, Sendable {
             buffer.writeLittle(UInt8(3))
             buffer.writeText(name.description)
             buffer.writeIdentifier(optional: server)
+        case .listNames(let last):
+            buffer.writeLittle(UInt8(4))
+            buffer.writeBool(last != nil)
+            if let last { buffer.writeText(last.description) }
         }
         buffer.writeLittle(timeoutMilliseconds)
     }
@@ -55,6 +62,7 @@ package struct HealingRequest: Equatable, Sendable {
         case 1: action = .setIntent(try reader.identifier(), try Intent(from: &reader))
         case 2: action = .forgetCluster(try reader.clusterName(), isForced: try reader.bool())
         case 3: action = .forceShrink(try reader.clusterName(), try reader.optionalIdentifier())
+        case 4: action = .listNames(after: try reader.bool() ? try reader.clusterName() : nil)
         default: return nil
         }
         return HealingRequest(action, timeoutMilliseconds: try reader.integer())

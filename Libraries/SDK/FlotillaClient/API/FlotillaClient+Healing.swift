@@ -33,6 +33,37 @@ extension FlotillaClient {
         }
     }
 
+    /// The clusters that the catalogue knows, and of which no node has a server. They must be restored or forgotten.
+    ///
+    /// An empty result proves nothing: a node may be silent, or the catalogue may have no leader.
+    ///
+    /// - Parameter seen: clusters that the caller has just found. If they are all, the nodes are not asked for theirs again.
+    package func lostClusters(besides seen: [ClusterName]) async throws -> [ClusterName] {
+        let suspects = try await registeredNames().subtracting(seen)
+        guard !suspects.isEmpty else { return [] }
+        // A cluster may just have been started or deleted. So it must be registered both before and after the nodes deny it.
+        let list = try await clusterList()
+        guard list.silent.isEmpty else { return [] }
+        return suspects.subtracting(list.clusters.map(\.name)).intersection(try await registeredNames()).sorted()
+    }
+
+    /// Only the node that leads the catalogue answers.
+    private func registeredNames() async throws -> Set<ClusterName> {
+        let deadline = deadline(nil)
+        let (connected, _) = try await wholeFleet(deadline)
+        let answers = await askEach(connected) { address in
+            var names: [ClusterName] = []
+            while true {
+                let request = HealingRequest(.listNames(after: names.last), timeoutMilliseconds: 0)
+                let response = try await self.send(.healing(request), to: address, deadline)
+                guard case .clusters(let page) = response else { throw response.unexpected }
+                names += page.clusters.map(\.name)
+                guard page.more, !page.clusters.isEmpty else { return names }
+            }
+        }
+        return Set(answers.flatMap { $0.value ?? [] })
+    }
+
     func perform(
         _ action: HealingRequest.Action, at address: NodeAddress, of node: NodeName? = nil, _ deadline: NIODeadline
     ) async throws(FlotillaError) {

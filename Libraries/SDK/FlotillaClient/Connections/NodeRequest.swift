@@ -29,6 +29,7 @@ enum NodeRequest: Sendable {
             case .awaitReadiness: "whether it is ready"
             case .setIntent: "to set the size of a cluster"
             case .forgetCluster(let name, _): "to forget cluster \(name)"
+            case .listNames: "for the names in the catalogue"
             case .forceShrink(let name, _): "to go on alone with its server of cluster \(name)"
             }
         }

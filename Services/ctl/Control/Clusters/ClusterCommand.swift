@@ -123,7 +123,7 @@ struct ClusterCommand: ParsableCommand {
             abstract: "Lists the clusters of all nodes: name, machine, leader, members.",
             discussion: """
                 A cluster with too few voters is marked short, with what it waits for. \
-                One without a running member is marked stopped, lost or removed. Clusters that share a name are \
+                One without a running member is marked stopped, lost or removed. Clusters that share a name, or have lost all members, are \
                 named on standard error. Exits with 5 when a node did not answer: clusters that only this node hosts are missing. With a single \
                 endpoint on this host, as health checks have it, that is only a warning.
                 """)
@@ -131,7 +131,11 @@ struct ClusterCommand: ParsableCommand {
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
-            let list = try await global.withClient(context) { try await $0.clusterList() }
+            let list = try await global.withClient(context) { client in
+                let list = try await client.clusterList()
+                try await client.warnOfLostClusters(besides: list.clusters.map(\.name), silent: list.silent, context)
+                return list
+            }
             if global.output == .json {
                 try context.json(list.clusters.map { ClusterView($0, in: list) })
             } else {

@@ -88,6 +88,7 @@ struct ShrinkCommand: ControlCommand {
                     ? "flotilla: to have them grow again: flotilla cluster resize --short"
                     : "\(Self.warning) Nothing was done: add --yes to do it.")
         }
+        try await client.warnOfLostClusters(besides: list.clusters.map(\.name), silent: list.silent, context)
         if !list.silent.isEmpty {
             context.errors.line("flotilla: clusters that only the silent nodes have must be restored")
         }

@@ -20,7 +20,7 @@ struct MemberMover: Sendable {
     /// Why a member can't be moved.
     static func noFreeNode(_ name: ClusterName, _ from: NodeName) -> String {
         "it has a member on each node that could take another (if it can do with one less: flotilla member remove "
-            + "\(name)@\(from) --delete)"
+            + "\(name)@\(from) --delete, or flotilla cluster resize)"
     }
 
     let client: FlotillaClient

@@ -26,6 +26,7 @@ extension NodeCommand {
             let name = try await global.node(ifGiven: node, context)
             let (state, ends) = try await global.withClient(context) { client in
                 let first = try await client.fleetState()
+                try await client.warnOfLostClusters(besides: first.clusters.map(\.name), silent: first.silent, context)
                 let ends = NodeStatus.lackedEnds(in: first)
                 guard !ends.isEmpty else { return (first, ends) }
                 // A second look tells entries in flight from a member that is behind.
