@@ -50,7 +50,7 @@ struct ReadinessTests {
         fleet.kill(fleet[3])
         try fleet.replaceDisk(2)
         fleet.ask(.rebuildNode(fleet[2].name), at: 2)
-        #expect(fleet.obstacle(of: 2) == "it has no members, and the catalogue of names has no leader")
+        #expect(fleet.obstacle(of: 2)?.hasPrefix("it has no vote, and the catalogue of names has no leader") == true)
         try fleet.restart(3)
         #expect(fleet.obstacle(of: 2, within: 9_000) == nil && fleet.voters() == [1, 2, 3])
     }

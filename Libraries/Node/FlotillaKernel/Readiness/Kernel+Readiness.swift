@@ -57,7 +57,8 @@ extension Kernel {
         }
         // Clusters without a majority report no duties. An empty node must not take that for having none.
         guard hasMembers || !isFounded || registrar.target != nil else {
-            return readiness.block("it has no members, and the catalogue of names has no leader")
+            return readiness.block(
+                "it has no vote, and the catalogue of names has no leader: start, rebuild or forget the silent nodes")
         }
         let troubles = duties.compactMap { duty -> String? in
             guard let uid = duty.member else { return "\(duty.cluster) is still to grow onto this node" }
@@ -85,7 +86,7 @@ extension Kernel {
         }
         let silent = expected.filter { !isUp($0) }.sorted().map(\.description)
         guard counters.serversRecovered == 0, 2 * silent.count > expected.count else { return nil }
-        return "it has started without data, and these peers have not said whether they miss any: "
+        return "it has started without members, and these peers have not said whether they miss any: "
             + silent.joined(separator: ", ")
     }
 
