@@ -34,13 +34,14 @@ struct Quorum: Equatable, Sendable {
         return count > seats / 2
     }
 
-    /// The highest index that a majority has reached; zero without voters. There are few members, so comparing each with
-    /// each is faster than sorting.
+    /// The highest index that a majority has reached. There are few members, so comparing each with each is faster than sorting.
     ///
-    /// - Parameter match: the last index at which a member's log durably matches the leader's.
+    /// - Parameters:
+    ///   - known: the result unless a majority has reached a higher index. Members at or below it cost no count.
+    ///   - match: the last index at which a member's log durably matches the leader's.
     @inline(__always)
-    func reached(match: (_ position: Int) -> LogIndex) -> LogIndex {
-        var reached = LogIndex.zero
+    func reached(atLeast known: LogIndex = .zero, match: (_ position: Int) -> LogIndex) -> LogIndex {
+        var reached = known
         for position in 0..<Int(positions) {
             let candidate = match(position)
             if candidate > reached, isMet(by: { match($0) >= candidate }) { reached = candidate }

@@ -18,7 +18,7 @@ extension RaftServer {
     /// The leader counts as one voter, with what is durable on its own disk. So an entry can be committed before it is
     /// durable here.
     mutating func countCommitted(actions: inout Actions) {
-        let reached = quorum.reached { [peers, durableIndex] in
+        let reached = quorum.reached(atLeast: commitIndex) { [peers, durableIndex] in
             $0 == peers.count ? durableIndex : peers[$0].progress.match
         }
         guard reached > commitIndex, logTerms.term(at: reached) == term else { return }
