@@ -16,6 +16,16 @@ import Testing
         }
     }
 
+    /// Starts a second cluster `c` while the node of the first is down. A catalogue with a leader refuses that until it has
+    /// forgotten the first. It may be electing one, or may not exist yet.
+    private func startNamesake(on members: String, in fleet: LocalCluster) async throws -> ToolResult {
+        try await eventually(within: 60, "the catalogue does not hold the name") { () -> ToolResult? in
+            _ = try await fleet.command("cluster forget c --force")
+            let start = try await fleet.command("cluster start c --members \(members)")
+            return start.error.contains("exists, but is unreachable") ? nil : start
+        }
+    }
+
     @Test func `a name is started once, in a fleet with room for two clusters`() async throws {
         try await LocalCluster.with(6) { fleet in
             for start in ["cluster start a", "cluster start b --size 1"] {
@@ -37,7 +47,7 @@ import Testing
             try await fleet.must("cluster start c --members n2")
             try await fleet.must("put precious yes --cluster c")
             try await fleet["n2"].killed()
-            let second = try await fleet.command("cluster start c --members n1")
+            let second = try await startNamesake(on: "n1", in: fleet)
             #expect(second.status == 0 && second.error.contains("did not say whether"), "\(second.error)")
             let id = try #require(
                 try await fleet.command("cluster list --output json").output.firstMatch(of: /[0-9a-f]{32}/)
@@ -64,7 +74,7 @@ import Testing
         try await LocalCluster.with(4) { fleet in
             try await fleet.must("cluster start c --members n4")
             try await fleet["n4"].killed()
-            try await fleet.must("cluster start c --members n1,n2")
+            #expect(try await startNamesake(on: "n1,n2", in: fleet).status == 0)
             try await fleet.restart("n4")
             for name in ["n1", "n2"] { try await fleet[name].prints("two clusters have one name") }
             for line in ["node drain n1", "node undrain n1", "node drain n2"] { try await fleet.must(line) }
