@@ -55,7 +55,7 @@ check: ## the quick part of `test`: lint, unit tests and 50 simulated worlds
 	WORLDS=50 Tests/scripts/run-parts 'lint test-build' 'test-units test-worlds'
 
 api-check: ## fails if the public API has lost or changed something since the last release
-	ops/need-packages $(LIBRARIES)
+	ops/need-packages $(LIBRARIES) jq
 	Tests/scripts/api-check
 
 docs: ## builds the API reference in .build/docs, and fails on a broken link
