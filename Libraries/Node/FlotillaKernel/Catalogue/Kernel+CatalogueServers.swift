@@ -64,7 +64,8 @@ extension Kernel {
     }
 
     func registeredNames(after last: ClusterName?) -> ClientResponse {
-        ledCatalogue.map { .clusters($0.page(after: last)) }
+        guard isFounded else { return .error(FlotillaError(.unsupported, "the fleet has no catalogue of names yet")) }
+        return ledCatalogue.map { .clusters($0.page(after: last)) }
             ?? .error(FlotillaError(.notLeader, "node \(identity.name) does not lead the catalogue of names"))
     }
 

@@ -35,19 +35,18 @@ extension FlotillaClient {
 
     /// The clusters that the catalogue knows, and of which no node has a server. They must be restored or forgotten.
     ///
-    /// An empty result proves nothing: a node may be silent, or the catalogue may have no leader.
-    ///
     /// - Parameter seen: clusters that the caller has just found. If they are all, the nodes are not asked for theirs again.
+    /// - Throws: `FlotillaError` with `noLeader` if the catalogue does not answer; `unreachable` if a node is silent.
     package func lostClusters(besides seen: [ClusterName]) async throws -> [ClusterName] {
         let suspects = try await registeredNames().subtracting(seen)
         guard !suspects.isEmpty else { return [] }
         // A cluster may just have been started or deleted. So it must be registered both before and after the nodes deny it.
         let list = try await clusterList()
-        guard list.silent.isEmpty else { return [] }
+        guard list.silent.isEmpty else { throw FlotillaError(.unreachable, "a node has stopped answering") }
         return suspects.subtracting(list.clusters.map(\.name)).intersection(try await registeredNames()).sorted()
     }
 
-    /// Only the node that leads the catalogue answers.
+    /// Only the node that leads the catalogue answers. A fleet without a catalogue has no names.
     private func registeredNames() async throws -> Set<ClusterName> {
         let deadline = deadline(nil)
         let (connected, _) = try await wholeFleet(deadline)
@@ -61,7 +60,15 @@ extension FlotillaClient {
                 guard page.more, !page.clusters.isEmpty else { return names }
             }
         }
-        return Set(answers.flatMap { $0.value ?? [] })
+        let lists = answers.compactMap(\.value)
+        let hasCatalogue = answers.contains { answer in
+            guard case .failure(let error) = answer.result else { return true }
+            return (error as? FlotillaError)?.code != .unsupported
+        }
+        guard !lists.isEmpty || !hasCatalogue else {
+            throw FlotillaError(.noLeader, "the catalogue of names does not answer")
+        }
+        return Set(lists.joined())
     }
 
     func perform(

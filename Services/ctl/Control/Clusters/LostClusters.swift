@@ -7,7 +7,10 @@ extension FlotillaClient {
     func warnOfLostClusters(besides seen: [ClusterName], silent: [SilentNode], _ context: ControlContext) async throws {
         // A silent node may have them, and the caller reports it.
         guard silent.isEmpty else { return }
-        let lost = try await lostClusters(besides: seen).map(\.description)
+        let lost: [String]
+        do { lost = try await lostClusters(besides: seen).map(\.description) } catch let error as FlotillaError {
+            return context.errors.line("flotilla: clusters without any member may be missing here: \(error.message)")
+        }
         guard !lost.isEmpty else { return }
         context.errors.line(
             "flotilla: no node has a member of these clusters. Mount their disks, restore them, or free their names "
