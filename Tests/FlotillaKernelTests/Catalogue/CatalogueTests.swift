@@ -82,6 +82,21 @@ struct CatalogueTests {
         try fleet.create(at: 3)
     }
 
+    @Test func `frees that name even if the node has had to forget the deletion meanwhile`() throws {
+        let fleet = try KernelFleet.healing("aaa") { $0.deletionsMax = 1 }
+        try fleet.create(size: 1, on: [3])
+        for number in [1, 2] { fleet.kill(fleet[number]) }
+        for name in ["c", "d"] {
+            if name == "d" { try fleet.start(name, on: [3]) }
+            let server = try #require(fleet.server(name, on: 3))
+            #expect(fleet.ask(.deleteCluster(server.uid, timeoutMilliseconds: 5_000), at: 3) == .done)
+        }
+        try #require(fleet.run { fleet[3].kernel.deletions.droppedAt > 0 })
+        for number in [1, 2] { try fleet.restart(number) }
+        try #require(fleet.run { fleet.hasCatalogue(at: 3) })
+        #expect(try !fleet.search(at: 3).isRegistered)
+    }
+
     @Test(arguments: [false, true])
     func `frees a name with its last server, unless a node is silent`(isSilent: Bool) throws {
         let fleet = try KernelFleet.healing("aaa")

@@ -65,14 +65,19 @@ extension Kernel {
         while changes.count < catalogueBatchSize / 2, next < deletions.nextNumber {
             let found = deletions.cluster(from: next)
             next = found.map { $0.number + 1 } ?? deletions.nextNumber
-            guard let cluster = found?.cluster, deletions.isGone(cluster), servers[cluster] == nil else { continue }
-            changes.append(deletions.end(of: cluster) == nil ? .withdraw(cluster) : .release(cluster))
+            if let change = (found?.cluster).flatMap(change(forDeleted:)) { changes.append(change) }
         }
         let (stamp, items) = registrar.takeBatch(of: catalogueBatchSize - changes.count, deletionsEnd: next)
         // A registration must not follow the deletion of its server.
         changes += items.compactMap(\.change).filter { $0.registration.map { hasAnything(of: $0.cluster) } ?? true }
         let batch = CatalogueBatch(node: identity.id, stamp: stamp, changes: changes)
         send(.catalogueRequest(target.catalogue, batch, items.compactMap(\.question?.name)), to: target.node)
+    }
+
+    /// What the catalogue must be told of a remembered deletion; `nil` if the cluster lives.
+    func change(forDeleted cluster: ClusterID) -> CatalogueBatch.Change? {
+        guard deletions.isGone(cluster), servers[cluster] == nil else { return nil }
+        return deletions.end(of: cluster) == nil ? .withdraw(cluster) : .release(cluster)
     }
 
     func receiveFromCatalogue(_ rows: [[ClusterID]]?, for stamp: CatalogueBatch.Stamp) {

@@ -77,6 +77,12 @@ struct Registrar<Purpose> {
 
     mutating func add(_ item: Item) { queue.append(item) }
 
+    /// Takes over the change of a deletion that the node has to forget. At most 10,000 wait; `cluster forget` frees the
+    /// names of further ones.
+    mutating func inherit(_ change: CatalogueBatch.Change) {
+        if queue.count < 10_000 { queue.append(Item(change: change)) }
+    }
+
     /// - Parameter deletionsEnd: the number that the node's next deletion gets.
     func hasBatch(deletionsEnd: UInt64) -> Bool {
         (!queue.isEmpty || nextDeletion < deletionsEnd) && target != nil && flight == nil && !isPaused

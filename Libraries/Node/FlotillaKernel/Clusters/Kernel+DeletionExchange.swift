@@ -160,8 +160,9 @@ extension Kernel {
         let progress = peers.filter { $0.id?.isStandIn == false }.map(\.deletions)
         let heard = progress.map(\.heard).min() ?? deletions.nextNumber
         let told = progress.map(\.next).min() ?? deletions.nextNumber
-        // A deletion stays until the catalogue has released its name.
+        // A deletion stays until the catalogue has released its name. If there are too many, the registrar takes that over.
         let released = isFounded ? registrar.nextDeletion : .max
+        for change in deletions.excess(from: released).compactMap(change(forDeleted:)) { registrar.inherit(change) }
         let dropped = deletions.advance(to: now, heard: min(heard, released), told: min(told, released)) { cluster in
             progress.contains { $0.isAwaited(for: cluster) }
         }

@@ -158,6 +158,11 @@ struct Tombstones {
 
     // MARK: Forgetting
 
+    /// The clusters that the next `advance` forgets because there are too many, from a number on.
+    func excess(from number: UInt64) -> some Sequence<ClusterID> {
+        order.prefix(max(0, order.count - limits.all)).dropFirst(Int(clamping: number - min(number, firstNumber)))
+    }
+
     /// Forgets clusters that all nodes have confirmed, and the oldest ones if there are too many.
     ///
     /// - Parameters:
