@@ -489,6 +489,27 @@ tests:
           - {labels: '{alertname="FlotillaEtcdCallsFail", cluster="a"}', value: 1}
           - {labels: '{alertname="FlotillaEtcdDown"}', value: 1}
 
+  - name: memory and disks before their limits
+    interval: 1m
+    input_series:
+      - {series: 'flotilla_resident_memory_bytes{node="n1"}', values: '81x10'}
+      - {series: 'flotilla_memory_limit_bytes{node="n1"}', values: '100x10'}
+      - {series: 'flotilla_resident_memory_bytes{node="n2"}', values: '79x10'}
+      - {series: 'flotilla_memory_limit_bytes{node="n2"}', values: '100x10'}
+      - {series: 'flotilla_disk_free_bytes{node="n1"}', values: '16x10'}
+      - {series: 'flotilla_disk_bytes{node="n1"}', values: '100x10'}
+      - {series: 'flotilla_disk_free_bytes{node="n2"}', values: '14x10'}
+      - {series: 'flotilla_disk_bytes{node="n2"}', values: '100x10'}
+      - {series: 'flotilla_wal_disk_free_bytes{node="n3"}', values: '14x10'}
+      - {series: 'flotilla_wal_disk_bytes{node="n3"}', values: '100x10'}
+    promql_expr_test:
+      - expr: 'count by (alertname, node) (ALERTS{alertstate="firing", alertname=~".*Filling"})'
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="FlotillaMemoryFilling", node="n1"}', value: 1}
+          - {labels: '{alertname="FlotillaDiskFilling", node="n2"}', value: 1}
+          - {labels: '{alertname="FlotillaDiskFilling", node="n3"}', value: 1}
+
   - name: a text with its values
     interval: 10s
     input_series:

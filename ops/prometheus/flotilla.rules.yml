@@ -283,6 +283,24 @@ groups:
           description: >-
             It has reached a limit of disk or memory, which its log names. Its followers fall behind, and clusters that
             need it for a majority refuse commands.
+      - alert: FlotillaMemoryFilling
+        expr: flotilla_resident_memory_bytes / flotilla_memory_limit_bytes > 0.8
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillamemoryfilling
+          summary: "Node {{ $labels.node }} uses {{ $value | humanizePercentage }} of its memory"
+          description: At the limit the system kills it. The status page shows the largest clusters.
+      - alert: FlotillaDiskFilling
+        expr: >-
+          flotilla_disk_free_bytes / flotilla_disk_bytes < 0.15
+          or flotilla_wal_disk_free_bytes / flotilla_wal_disk_bytes < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotilladiskfilling
+          summary: "Only {{ $value | humanizePercentage }} of a disk of {{ $labels.node }} is free"
+          description: Delete data or enlarge the disk while there is room. The status page shows the largest clusters.
       - alert: FlotillaReaderTooSlow
         expr: increase(flotilla_log_readers_given_up_total[15m]) > 1.5
         labels: {severity: warning}

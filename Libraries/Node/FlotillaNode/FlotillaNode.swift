@@ -253,6 +253,7 @@ public final class FlotillaNode: Service {
             runtime.value = created
             if let access = files.access { created.enforce(access) }
             created.showSecurity()
+            created.watchResources(dataDirectory: storage.directory.path, logDirectory: storage.settings.directory)
             created.start()
         }.get()
         try await listener.setOption(.autoRead, value: true).get()

@@ -33,6 +33,18 @@ final class JobThreads: Sendable {
         identification.withLock { $0 = task }
     }
 
+    /// Measures memory and disks, and passes the result to `then` on a background thread.
+    func measureResources(
+        dataDirectory: String, logDirectory: String, then: @escaping @Sendable (ResourceUse) -> Void
+    ) {
+        running.withLock { $0 += 1 }
+        // The other threads may be busy with one file for seconds.
+        Task(executorPreference: reading.executor) { [running] in
+            then(ResourceUse.measure(dataDirectory: dataDirectory, logDirectory: logDirectory))
+            running.withLock { $0 -= 1 }
+        }
+    }
+
     /// Waits for all jobs, including suspended ones, which are in no queue, and ends the threads. Blocks. Call it once,
     /// when no more jobs are started.
     func stop() {

@@ -117,7 +117,7 @@ extension NodeRuntime {
         if let complaint = credentials?.complaint(at: .now) { logger.error("\(complaint)") }
         for note in credentials?.notes ?? [] { logger.warning("certs-dir: \(note)") }
         let expiry = max(0, credentials?.expiry.timeIntervalSince1970 ?? 0)
-        kernel.hostValues = [
+        securityValues = [
             NamedValue("unprotected", isOpen ? 1 : 0),
             NamedValue("certificate_expiry_timestamp_seconds", UInt64(expiry)),
         ]

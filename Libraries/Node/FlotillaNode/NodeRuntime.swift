@@ -31,6 +31,10 @@ final class NodeRuntime {
     let listening: NodeAddress
     /// `nil` for a node whose connections are not encrypted.
     let security: NodeSecurity?
+    /// The metrics that the kernel does not count itself.
+    var securityValues: [NamedValue] = [] { didSet { kernel.hostValues = securityValues + resourceValues } }
+    private var resourceValues: [NamedValue] = [] { didSet { kernel.hostValues = securityValues + resourceValues } }
+    private var nextMeasurement: Scheduled<Void>?
     private var connections: [LinkID: ConnectionHandler] = [:]
     private var connectionLimit = ConnectionLimit()
     private var isTurnScheduled = false
@@ -83,6 +87,22 @@ final class NodeRuntime {
         threads.identifyProgram { program in
             guard let program else { return }
             loop.execute { bound.value.kernel.programIsKnown(program) }
+        }
+    }
+
+    /// Measures the process's memory and the node's disks once a second, until the node stops.
+    func watchResources(dataDirectory: String, logDirectory: String) {
+        let bound = NIOLoopBound(self, eventLoop: loop)
+        let loop = loop
+        threads.measureResources(dataDirectory: dataDirectory, logDirectory: logDirectory) { use in
+            loop.execute {
+                let runtime = bound.value
+                guard !runtime.isStopped else { return }
+                runtime.resourceValues = use.values
+                runtime.nextMeasurement = runtime.isolated.scheduleTask(in: .seconds(1)) {
+                    runtime.watchResources(dataDirectory: dataDirectory, logDirectory: logDirectory)
+                }
+            }
         }
     }
 
@@ -288,6 +308,7 @@ final class NodeRuntime {
         kernel.sayGoodbye()
         performOutput()
         isStopped = true
+        nextMeasurement?.cancel()
         wakeUp?.cancel()
         for connection in connections.values { connection.close() }
     }
