@@ -103,8 +103,9 @@ class CallTests(unittest.TestCase):
         with self.assertRaisesRegex(Refused, "sort_order"):
             self.client.get("a", sort_order="UP")
 
-    def test_the_alerts_have_their_metrics(self):
+    def test_the_alerts_and_the_dashboard_have_their_metrics(self):
         page = self.client.request("GET", "/metrics")[1]
         run("promtool", "check", "metrics", text=page)
-        used = set(re.findall(r"flotilla_etcd_\w+", (ROOT / "ops/prometheus/flotilla.rules.yml").read_text()))
-        self.assertTrue(used and used <= set(page.split()), used)
+        files = ["ops/prometheus/flotilla.rules.yml", "ops/grafana/dashboards/flotilla.json"]
+        used = {name for file in files for name in re.findall(r"flotilla_etcd_\w+", (ROOT / file).read_text())}
+        self.assertTrue(used and used <= set(re.findall(r"flotilla_etcd_\w+", page)), used)

@@ -1,6 +1,7 @@
 import FlotillaServing
 import FlotillaWire
 import Foundation
+import Synchronization
 import Testing
 
 @testable import FlotillaExporter
@@ -282,15 +283,72 @@ private enum Sample {
 
 @Suite struct FleetViewTests {
     @Test func `clusters in trouble come first`() throws {
-        let view = FleetView(try Sample.fleet())
+        let view = FleetView(try Sample.fleet()).page()
         #expect(view.clusters.map(\.name) == ["a", "b"], "both lack a member")
         #expect(view.clusters[1].leader == nil && view.leaderless == 1 && view.clusterCount == 2)
         #expect(view.nodes.map(\.isUp) == [true, true, false] && view.nodes[2].failure == "refused")
         #expect(view.nodes[1].problems == ["1 halted"] && view.nodes[1].lag == 20)
         #expect(view.clusters[0].members.map(\.lag) == [0, 20])
-        #expect(FleetView(try Sample.fleet(), search: "B").clusters.map(\.name) == ["b"])
-        let short = FleetView(try Sample.fleet(), limit: 1)
+        #expect(view.page(search: "B").clusters.map(\.name) == ["b"])
+        let short = view.page(limit: 1)
         #expect(short.clusters.count == 1 && short.matching == 2)
+    }
+
+    /// Clusters of one member, which leads and has these values.
+    private func fleet(_ clusters: KeyValuePairs<String, [String: UInt64]>) throws -> Fleet {
+        let servers = try clusters.map { name, values in
+            var server = try Sample.server(name, on: "n1", state: "leader", leader: "n1")
+            server.values = values.map(NamedValue.init)
+            return server
+        }
+        return Fleet(nodes: [try Sample.node("n1", servers)])
+    }
+
+    @Test func `clusters are sorted by size, limit and load, and full ones are trouble`() throws {
+        let view = FleetView(
+            try fleet([
+                "busy": ["live_bytes": 10, "event_loop_permille": 400], "large": ["live_bytes": 9_000],
+                "queue": ["queue_bytes": 20, "queue_bytes_max": 99, "queue_messages_max": 2, "queue_dead_letters": 2],
+                "tree": ["live_bytes": 120, "tree_max_bytes": 100],
+            ]))
+        func names(_ order: FleetView.Order) -> [String] { view.page(order: order, limit: 3).clusters.map(\.name) }
+        #expect(names(.trouble) == ["queue", "tree", "busy"] && view.troubled == 2)
+        #expect(names(.size) == ["large", "tree", "queue"] && names(.used) == ["tree", "queue", "busy"])
+        #expect(names(.name) == ["busy", "large", "queue"] && view.page(order: .loop).clusters[0].loopRatio == 0.4)
+    }
+
+    @Test func `a node shows the fuller of its disks`() throws {
+        var node = try Sample.node("n1", [])
+        #expect(FleetView(Fleet(nodes: [node])).nodes[0].diskBytes == nil)
+        node.overview?.values = [
+            "disk_bytes": 900, "disk_free_bytes": 90, "wal_disk_bytes": 10, "wal_disk_free_bytes": 5,
+        ]
+        .map(NamedValue.init)
+        #expect(FleetView(Fleet(nodes: [node])).nodes[0].diskFreeBytes == 90)
+    }
+
+    @Test func `the view of one cluster has the values of each member`() throws {
+        let values = ClusterValues(named: "a", in: try Sample.fleet())
+        #expect(values.servers.map(\.state) == ["leader", "follower"])
+        #expect(values.values.first { $0.name == "durable_index" }?.numbers == ["50", "30"])
+        #expect(ClusterValues(named: "no/name", in: try Sample.fleet()).servers.isEmpty)
+    }
+
+    @Test(.timeLimit(.minutes(1))) func `a slow fleet is not waited for, and is asked again meanwhile`() async throws {
+        let (count, (answers, answer)) = (Counter(), AsyncStream<Void>.makeStream())
+        let views = FleetViews(patience: .zero) {
+            let number = count.value.add(1, ordering: .relaxed).newValue
+            if number == 2 { for await _ in answers {} }
+            return Fleet(nodes: [], seconds: Double(number))
+        }
+        while count.value.load(ordering: .relaxed) < 2 { #expect(await views.current().fleet.seconds == 1) }
+        #expect(await views.current().fleet.seconds == 1 && count.value.load(ordering: .relaxed) == 2)
+        answer.finish()
+        while await views.current().fleet.seconds == 1 { await Task.yield() }
+    }
+
+    private final class Counter: Sendable {
+        let value = Atomic(0)
     }
 
     @Test func `a member that no node shows is counted, and named where its node is known`() throws {
@@ -321,7 +379,7 @@ private enum Sample {
             }
             return Fleet(nodes: [try Sample.node("n1", servers)])
         }
-        let view = FleetView(try fleet(differing: 1))
+        let view = FleetView(try fleet(differing: 1)).page()
         #expect(view.clusters.map(\.name) == ["b", "a"] && view.clusters.map(\.hasTrouble) == [true, false])
         #expect(view.nodes[0].problems == ["1 with members that differ"] && view.clusters[0].members[0].note != nil)
         #expect(FleetView(try fleet(differing: 0)).nodes[0].problems.isEmpty)

@@ -10,7 +10,7 @@ struct ExporterPages: Sendable {
     let watcher: FleetWatcher
     let details: DetailFilter
 
-    /// Adds `/metrics` for Prometheus, `/` and `/fleet.json` for people.
+    /// Adds `/metrics` for Prometheus, `/`, `/fleet.json` and `/cluster.json` for people.
     func add(to router: Router<BasicRequestContext>) {
         router.get("/metrics") { request, _ in
             let format = MetricsText.Format(accept: request.headers[.accept])
@@ -20,14 +20,25 @@ struct ExporterPages: Sendable {
             let metrics = FleetMetrics(fleet: await watcher.fleet(), details: details)
             return Response.text(metrics.text(format), type: format.contentType)
         }
+        let views = FleetViews { await watcher.fleet() }
         router.get("/fleet.json") { request, _ in
             let search = request.uri.queryParameters["search"].map { String($0) } ?? ""
-            let encoder = JSONEncoder()
-            encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-            let view = FleetView(await watcher.fleet(), search: search)
-            return Response.text(
-                String(decoding: try encoder.encode(view), as: UTF8.self), type: "application/json; charset=utf-8")
+            guard let order = FleetView.Order(rawValue: String(request.uri.queryParameters["sort"] ?? "trouble")) else {
+                throw HTTPError(.badRequest, message: "sort is none of trouble, name, size, used, loop")
+            }
+            return try Self.json(await views.current().view.page(search: search, order: order))
+        }
+        router.get("/cluster.json") { request, _ in
+            let name = request.uri.queryParameters["name"].map { String($0) } ?? ""
+            return try Self.json(ClusterValues(named: name, in: await views.current().fleet))
         }
         router.get("/") { _, _ in Response.text(FleetPage.html, type: "text/html; charset=utf-8") }
+    }
+
+    private static func json(_ value: some Encodable) throws -> Response {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
+        return Response.text(
+            String(decoding: try encoder.encode(value), as: UTF8.self), type: "application/json; charset=utf-8")
     }
 }

@@ -63,7 +63,11 @@ struct FleetCluster: Sendable {
     var hasTrouble: Bool {
         leader == nil || servers.contains { $0.server.state == "halted" || $0.server.state == "lost" }
             || servers.contains { $0.server["members_differ"] == 1 } || missingCount > 0 || shortage != nil
+            || isFull
     }
+
+    /// Whether its machine refuses to grow, since it has reached a limit of its own.
+    var isFull: Bool { servers.contains { $0.server.usedRatio ?? 0 >= 1 } }
 
     /// What its leader says if it has too few voters.
     var shortage: String? { servers.first { $0.server["short"] == 1 }?.server.note }
@@ -134,6 +138,19 @@ extension FleetCluster {
 extension NodeOverview.Server {
     /// What is counted of it under a name.
     subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
+
+    /// The bytes that its machine's limit counts, or else those that its state needs on disk.
+    var size: UInt64 { self["queue_bytes"] ?? self["live_bytes"] ?? 0 }
+    var limit: UInt64? { self["tree_max_bytes"] ?? self["queue_bytes_max"] }
+
+    /// How much of its machine's nearest limit is used; `nil` without a limit.
+    var usedRatio: Double? {
+        guard let limit else { return nil }
+        let bytes = Double(size) / Double(max(1, limit))
+        guard let most = self["queue_messages_max"] else { return bytes }
+        let messages = ["queue_messages_ready", "queue_messages_held", "queue_messages_delayed", "queue_dead_letters"]
+        return max(bytes, messages.reduce(0) { $0 + Double(self[$1] ?? 0) } / Double(max(1, most)))
+    }
 
     /// What only grows while it runs, by name. A state machine may give its values names that the node has too: those of
     /// the node come first, and count.

@@ -21,7 +21,7 @@ enum FleetPage {
         h1 { font-size: 22px; margin: 0; } h2 { font-size: 16px; margin: 28px 0 10px; }
         #now { color: var(--soft); margin-left: auto; font-size: 13px; }
         #now.stale { color: var(--bad); font-weight: 600; }
-        .tiles, .nodes { display: grid; gap: 10px; grid-template-columns: repeat(auto-fill, minmax(140px, 1fr)); }
+        .tiles, .nodes { display: grid; gap: 10px; grid-template-columns: repeat(auto-fill, minmax(136px, 1fr)); }
         .nodes { grid-template-columns: repeat(auto-fill, minmax(290px, 1fr)); }
         .tile, .node { background: var(--card); border: 1px solid var(--line); border-radius: 8px; padding: 10px 14px; }
         .tile b { display: block; font-size: 22px; font-variant-numeric: tabular-nums; } .tile span { color: var(--soft); font-size: 13px; }
@@ -42,24 +42,41 @@ enum FleetPage {
         td.n { text-align: right; font-variant-numeric: tabular-nums; white-space: nowrap; }
         .member { display: inline-block; margin: 0 10px 2px 0; white-space: nowrap; } .leader { color: var(--lead); font-weight: 600; }
         .id { display: block; color: var(--soft); overflow-wrap: anywhere; }
+        th.n { text-align: right; } th a { text-decoration: none; } th[aria-sort] { color: var(--ink); font-weight: 600; }
+        th[aria-sort="descending"] a::after { content: " ↓"; } th[aria-sort="ascending"] a::after { content: " ↑"; }
+        td.name { overflow-wrap: anywhere; min-width: 110px; } td.name a { text-decoration: none; } a:hover { text-decoration: underline; }
+        meter { display: block; grid-column: 1 / -1; width: 100%; height: 10px; margin-bottom: 3px; }
+        #title { overflow-wrap: anywhere; } #values td.n { font-family: ui-monospace, monospace; font-size: 13px; }
         footer { color: var(--soft); font-size: 13px; padding: 18px 0 40px; } a { color: inherit; }
         </style>
         </head>
         <body>
         <header><h1>Flotilla</h1><span id="summary"></span><span id="now" role="status">asking the nodes …</span></header>
         <main>
+        <section id="one" hidden><h2><a href="#" id="back">All clusters</a> › <span id="title"></span></h2>
+        <div class="scroll"><table><thead id="servers"></thead><tbody id="values"></tbody></table></div></section>
+        <section id="all">
         <h2>Fleet</h2><div class="tiles" id="tiles"></div>
         <h2>Nodes</h2><div class="nodes" id="nodes"></div>
         <h2>Clusters</h2>
         <input id="search" type="search" placeholder="find a cluster" aria-label="find a cluster">
-        <div class="scroll"><table><thead><tr><th>cluster</th><th>machine</th><th>members, and how far they are behind</th>
-        <th>commands/s</th></tr></thead><tbody id="clusters"></tbody></table></div>
+        <div class="scroll"><table><thead><tr><th data-sort="name"><a>cluster</a></th><th>machine</th>
+        <th data-sort="trouble"><a>members, and how far they are behind</a></th><th class="n" data-sort="size"><a>size</a></th>
+        <th class="n" data-sort="used"><a>limit</a></th><th class="n" data-sort="loop"><a>event loop</a></th>
+        <th class="n">commands/s</th></tr></thead><tbody id="clusters"></tbody></table></div>
+        </section>
         <footer><span id="rest"></span> <a href="metrics">metrics</a></footer>
         </main>
         <script>
         "use strict";
         const $ = id => document.getElementById(id);
-        let before = null, heard = 0;
+        // The latest answer, the one of the time before, and the number of the last request.
+        let latest = null, before = null, heard = 0, asked = 0;
+        // What is shown is in the address, so that it can be linked.
+        const state = () => new URLSearchParams(location.hash.slice(1));
+        const link = changes => { const next = state();
+          for (const [name, value] of Object.entries(changes)) value ? next.set(name, value) : next.delete(name);
+          return "#" + next; };
         const make = (tag, text, name) => {
           const element = document.createElement(tag);
           if (text !== undefined) element.textContent = text;
@@ -71,6 +88,8 @@ enum FleetPage {
           while (n >= 1024 && i < 4) { n /= 1024; i++; } return (i && n < 100 ? n.toFixed(1) : Math.round(n)) + " " + u[i]; };
         const time = s => s === null ? "–" : s < 0.001 ? Math.round(s * 1e6) + " µs" : s < 1 ? (s * 1e3).toFixed(s < 0.01 ? 1 : 0) + " ms"
           : s.toFixed(1) + " s";
+        const percent = r => (r > 0 && r < 0.1 ? (r * 100).toFixed(1) : Math.floor(r * 100)) + " %";
+        const meter = ratio => Object.assign(make("meter"), { low: 0.7, high: 0.85, optimum: 0, value: ratio });
         // Counters begin anew with their node.
         const rate = (now, then, seconds) => then === undefined || seconds <= 0 || now < then ? null : (now - then) / seconds;
         const shown = r => r === null ? "–" : r > 0 && r < 10 ? r.toFixed(1) : whole(r);
@@ -88,8 +107,11 @@ enum FleetPage {
         };
         const bound = s => s === null ? "–" : s === Infinity ? "above 10 s" : "≤ " + time(s);
         function draw(fleet) {
-          // Asked again within a moment, the exporter repeats its answer.
-          if (before && before.time === fleet.time && before.search === $("search").value) return;
+          // The exporter repeats its answer until it has asked the nodes again.
+          fleet.place = location.hash;
+          if (latest && latest.time === fleet.time && latest.place === fleet.place) return;
+          if (latest && latest.time !== fleet.time) before = latest;
+          latest = fleet;
           const seconds = before ? (fleet.time - before.time) / 1000 : 0;
           const old = name => before && before.nodes.find(n => n.name === name);
           const up = fleet.nodes.filter(n => n.isUp), rates = {};
@@ -106,16 +128,20 @@ enum FleetPage {
             + fleet.nodes.length + " nodes do not answer";
           $("summary").className = up.length === fleet.nodes.length ? "" : "bad";
           const tiles = [["nodes up", up.length + " / " + fleet.nodes.length, up.length < fleet.nodes.length && "bad"],
-            ["clusters", whole(fleet.clusterCount)], ["without leader", whole(fleet.leaderless), fleet.leaderless && "bad"],
+            ["clusters", whole(fleet.clusterCount)], ["in trouble", whole(fleet.troubled), fleet.troubled && "bad"],
+            ["without leader", whole(fleet.leaderless), fleet.leaderless && "bad"],
             ["commands/s", known ? shown(commands) : "–"],
             ["commit, median", bound(quantile(bounds, all, 0.5))], ["commit, 99 %", bound(quantile(bounds, all, 0.99))]];
           $("tiles").replaceChildren(...tiles.map(([label, value, name]) => { const tile = make("div", undefined, "tile");
             tile.append(make("b", value, name || ""), make("span", label)); return tile; }));
           $("nodes").replaceChildren(...fleet.nodes.map(node => {
             const card = make("div", undefined, "node" + (node.isUp ? "" : " down")), head = make("h3", node.name);
-            head.append(make("small", node.address), make("span", node.isUp ? "up" : "down", "mark")); card.append(head);
+            head.append(make("small", node.address + (node.release ? " · " + node.release : "")), make("span", node.isUp ? "up" : "down", "mark")); card.append(head);
             if (!node.isUp) { card.append(make("p", node.failure || "it does not answer", "problem")); return card; }
             const list = make("dl"), r = rates[node.name];
+            for (const [label, used, all] of [["memory", node.residentBytes, node.memoryLimitBytes],
+              ["disk", node.diskBytes - node.diskFreeBytes, node.diskBytes]])
+              if (used >= 0 && all) list.append(make("dt", label), make("dd", bytes(used) + " of " + bytes(all)), meter(used / all));
             for (const [label, value] of [["servers, leaders", whole(node.servers) + ", " + whole(node.leaders)],
               ["commands/s, queries/s", shown(r.commands) + ", " + shown(r.queries)], ["written/s", r.written === null ? "–" : bytes(r.written)],
               ["last sync", time(node.lastSync)], ["log in memory", bytes(node.memoryBytes)], ["furthest behind", whole(node.lag) + " entries"]])
@@ -137,31 +163,71 @@ enum FleetPage {
             if (unnamed > 0) members.append(make("span", unnamed + " missing", "member bad"));
             if (!cluster.leader) members.append(make("span", "no leader", "member bad"));
             if (cluster.shortage) members.append(make("p", cluster.shortage, "problem"));
+            if (cluster.usedRatio >= 1) members.append(make("span", "full", "member bad"));
             const then = before && before.clusters.find(c => c.name === cluster.name && c.id === cluster.id);
-            const name = make("td", cluster.name, cluster.hasTrouble ? "bad" : "");
+            const name = make("td", undefined, "name" + (cluster.hasTrouble ? " bad" : ""));
+            name.append(Object.assign(make("a", cluster.name), { href: link({ cluster: cluster.name }) }));
             if (cluster.id) name.append(make("small", cluster.id, "id"));
-            row.append(name, make("td", cluster.machine), members,
+            row.append(name, make("td", cluster.machine), members, make("td", bytes(cluster.bytes), "n"),
+              make("td", cluster.limitBytes ? percent(cluster.usedRatio) + " of " + bytes(cluster.limitBytes) : "–",
+                "n" + (cluster.usedRatio >= 1 ? " bad" : cluster.usedRatio > 0.8 ? " warn" : "")),
+              make("td", cluster.loopRatio ? percent(cluster.loopRatio) : "–", "n" + (cluster.loopRatio > 0.5 ? " warn" : "")),
               make("td", shown(rate(cluster.commands, then ? then.commands : undefined, seconds)), "n"));
             return row;
           }));
           $("rest").textContent = fleet.clusters.length < fleet.matching ? "the first " + whole(fleet.clusters.length) + " of "
-            + whole(fleet.matching) + " clusters, those in trouble first;" : "";
-          before = fleet;
-          before.search = $("search").value;
+            + whole(fleet.matching) + " clusters;" : "";
+        }
+        function drawCluster(name, cluster) {
+          const line = (tag, label, cells) => { const row = make("tr"); row.append(make(tag, label), ...cells); return row; };
+          const facts = (label, text, name) => cluster.servers.some(text)
+            ? [line("td", label, cluster.servers.map(server => make("td", text(server) || "", name)))] : [];
+          $("title").textContent = name;
+          $("rest").textContent = "";
+          $("servers").replaceChildren(line("th", cluster.servers.length ? "member on" : "No node that answers has a member.",
+            cluster.servers.map(server => make("th", server.node, "n"))));
+          $("values").replaceChildren(...facts("state", s => s.state, "n"), ...facts("note", s => s.note, "bad"),
+            ...facts("cluster identity", s => s.clusterID, "n"), ...cluster.values.map(value => {
+              const text = n => n === null ? "–" : /_bytes(_max|_total)?$/.test(value.name) ? bytes(Number(n))
+                : value.name.includes("_nanoseconds") ? time(n / 1e9) : BigInt(n).toLocaleString("en");
+              const label = value.name.replace("_nanoseconds", "").replaceAll("_", " ");
+              return Object.assign(line("td", label, value.numbers.map(n => make("td", text(n), "n"))), { title: value.help });
+            }));
+        }
+        async function ask(path, query) {
+          const text = Object.entries(query).map(([name, value]) => name + "=" + encodeURIComponent(value)).join("&");
+          const answer = await fetch(path + "?" + text, { cache: "no-store" });
+          if (!answer.ok) throw new Error("status " + answer.status);
+          return answer.json();
         }
         async function look() {
+          const number = ++asked, wanted = state(), name = wanted.get("cluster"), heads = [...document.querySelectorAll("[data-sort]")];
+          const sort = heads.map(head => head.dataset.sort).find(each => each === wanted.get("sort")) || "trouble";
+          for (const head of heads) {
+            head.firstChild.href = link({ sort: head.dataset.sort });
+            head.ariaSort = head.dataset.sort !== sort ? null : sort === "name" ? "ascending" : "descending";
+          }
+          $("back").href = link({ cluster: "" });
           try {
-            const answer = await fetch("fleet.json?search=" + encodeURIComponent($("search").value), { cache: "no-store" });
-            if (!answer.ok) throw new Error("status " + answer.status);
-            draw(await answer.json());
+            const [fleet, cluster] = await Promise.all([ask("fleet.json", { search: wanted.get("search") || "", sort }),
+              name && ask("cluster.json", { name })]);
+            // A slow answer must not replace that to a later request.
+            if (number !== asked) return;
+            draw(fleet);
+            if (name) drawCluster(name, cluster);
+            $("one").hidden = !name;
+            $("all").hidden = !!name;
             heard = Date.now();
           } catch (error) { console.warn(error); }
           const age = Math.round((Date.now() - heard) / 1000);
           $("now").className = heard && age < 8 ? "" : "stale";
-          $("now").textContent = !heard ? "the exporter does not answer" : age < 8 ? new Date(before.time).toLocaleTimeString()
+          $("now").textContent = !heard ? "the exporter does not answer" : age < 8 ? new Date(latest.time).toLocaleTimeString()
             : "the exporter has not answered for " + age + " s";
         }
-        $("search").addEventListener("input", look);
+        const follow = () => { $("search").value = state().get("search") || ""; };
+        $("search").addEventListener("input", () => { history.replaceState(null, "", link({ search: $("search").value })); look(); });
+        addEventListener("hashchange", () => { follow(); look(); });
+        follow();
         (async () => { for (;;) { await look(); await new Promise(r => setTimeout(r, document.hidden ? 10000 : 2000)); } })();
         </script>
         </body>

@@ -16,6 +16,13 @@ struct FleetView: Encodable {
         var queries: UInt64
         var writtenBytes: UInt64
         var memoryBytes: UInt64
+        /// What a node of an earlier release does not tell is missing.
+        var release: String?
+        var residentBytes: UInt64?
+        var memoryLimitBytes: UInt64?
+        /// Of the fuller disk, if the write-ahead log has one of its own.
+        var diskBytes: UInt64?
+        var diskFreeBytes: UInt64?
         var lag: UInt64
         /// Seconds that the last batch took to become durable.
         var lastSync: Double
@@ -48,24 +55,32 @@ struct FleetView: Encodable {
         var missingNodes: [String]
         /// What it waits for, if it has too few voters.
         var shortage: String?
+        /// The size and the limit of its state, and how much of its nearest limit is used.
+        var bytes: UInt64
+        var limitBytes: UInt64?
+        var usedRatio: Double?
+        /// The largest share of a node's event loop that it has taken lately.
+        var loopRatio: Double
+    }
+
+    /// The order of the clusters. All but `name` begin with the worst.
+    enum Order: String {
+        case trouble, name, size, used, loop
     }
 
     /// When the nodes were asked, in milliseconds since 1970.
     var time: Int64
     var nodes: [Node]
-    /// How many clusters there are, how many of them have no leader, and how many fit what was asked for.
+    /// How many clusters there are, how many of them have no leader or any trouble, and how many fit what was asked for.
     var clusterCount: Int
     var leaderless: Int
+    var troubled: Int
     var matching: Int
-    /// Those that are shown, the ones in trouble first.
+    /// Those that are shown.
     var clusters: [Cluster]
 
-    /// The view of a fleet.
-    ///
-    /// - Parameters:
-    ///   - search: only clusters with this in their name.
-    ///   - limit: how many clusters at most.
-    init(_ fleet: Fleet, search: String = "", limit: Int = 100) {
+    /// The view of a fleet with all its clusters, in order of their names.
+    init(_ fleet: Fleet) {
         let all = fleet.clusters
         var lags: [String: UInt64] = [:]
         for cluster in all {
@@ -75,10 +90,24 @@ struct FleetView: Encodable {
         nodes = fleet.nodes.map { Node($0, lag: lags[$0.name] ?? 0) }
         clusterCount = all.count { !$0.isReplaced }
         leaderless = all.count(where: \.lacksLeader)
-        let wanted = all.filter { search.isEmpty || $0.name.localizedCaseInsensitiveContains(search) }
-        matching = wanted.count
-        let ordered = wanted.filter(\.hasTrouble) + wanted.filter { !$0.hasTrouble }
-        clusters = ordered.prefix(limit).map { Cluster($0) }
+        matching = all.count
+        clusters = all.map { Cluster($0) }
+        troubled = clusters.count(where: \.hasTrouble)
+    }
+
+    /// The part of the view that one page shows.
+    ///
+    /// - Parameters:
+    ///   - search: only clusters with this in their name.
+    ///   - limit: how many clusters at most.
+    func page(search: String = "", order: Order = .trouble, limit: Int = 100) -> FleetView {
+        let wanted = search.isEmpty ? clusters : clusters.filter { $0.name.localizedCaseInsensitiveContains(search) }
+        let weights = wanted.map { $0.weight(in: order) }
+        var page = self
+        page.matching = wanted.count
+        // The sort is stable, so clusters of equal weight stay in order of their names.
+        page.clusters = wanted.indices.sorted { weights[$0] > weights[$1] }.prefix(limit).map { wanted[$0] }
+        return page
     }
 }
 
@@ -87,13 +116,20 @@ extension FleetView.Node {
         let overview = node.overview
         let latency = overview?.histograms.first { $0.name == "commit_latency_nanoseconds" }
         func sum(_ name: String) -> UInt64 { overview?.servers.reduce(0) { $0 &+ ($1[name] ?? 0) } ?? 0 }
+        let disks = ["disk", "wal_disk"].compactMap { name -> (bytes: UInt64, free: UInt64)? in
+            guard let bytes = overview?["\(name)_bytes"], let free = overview?["\(name)_free_bytes"] else { return nil }
+            return (bytes, free)
+        }
+        let disk = disks.min { Double($0.free) * Double($1.bytes) < Double($1.free) * Double($0.bytes) }
         self.init(
             name: node.name, address: "\(overview?.node.address ?? node.address)", isUp: node.isUp,
             failure: node.failure,
             servers: overview?.servers.count ?? 0, leaders: overview?.servers.count { $0.state == "leader" } ?? 0,
             commands: sum("commands_total"), queries: sum("queries_total"),
             writtenBytes: overview?["wal_written_bytes_total"] ?? 0,
-            memoryBytes: overview?["memory_table_bytes"] ?? 0, lag: lag,
+            memoryBytes: overview?["memory_table_bytes"] ?? 0, release: overview?.release.map { "\($0)" },
+            residentBytes: overview?["resident_memory_bytes"], memoryLimitBytes: overview?["memory_limit_bytes"],
+            diskBytes: disk?.bytes, diskFreeBytes: disk?.free, lag: lag,
             lastSync: Double(overview?["wal_last_sync_nanoseconds"] ?? 0) / 1e9,
             latencyBounds: latency?.bounds.map { Double($0) / 1e9 } ?? [], latencyCounts: latency?.counts ?? [],
             problems: overview.map { Self.problems(of: $0) } ?? [])
@@ -102,6 +138,7 @@ extension FleetView.Node {
     private static func problems(of overview: NodeOverview) -> [String] {
         var problems: [String] = []
         if overview["wal_disk_full"] == 1 { problems.append("disk full") }
+        if overview["data_disk_full"] == 1 { problems.append("no room for segments and snapshots") }
         if overview["wal_limit_reached"] == 1 { problems.append("log limit reached") }
         if overview["candidate_disk"] == 1 { problems.append("the fleet counts on another disk") }
         if overview["catalogue_unreachable"] == 1 { problems.append("no leader of the catalogue of names") }
@@ -130,6 +167,7 @@ extension FleetView.Node {
 
 extension FleetView.Cluster {
     fileprivate init(_ cluster: FleetCluster) {
+        let servers = cluster.servers.map(\.server)
         self.init(
             name: cluster.name, id: cluster.namesakeID?.description, machine: cluster.machine, leader: cluster.leader,
             hasTrouble: cluster.hasTrouble,
@@ -140,6 +178,19 @@ extension FleetView.Cluster {
                     applied: member.server["applied_index"] ?? 0,
                     note: member.server.note.isEmpty || member.server.note == cluster.shortage
                         ? nil : member.server.note)
-            }, missingCount: cluster.missingCount, missingNodes: cluster.missingNodes, shortage: cluster.shortage)
+            }, missingCount: cluster.missingCount, missingNodes: cluster.missingNodes, shortage: cluster.shortage,
+            bytes: servers.map(\.size).max() ?? 0, limitBytes: servers.compactMap(\.limit).max(),
+            usedRatio: servers.compactMap(\.usedRatio).max(),
+            loopRatio: Double(servers.compactMap { $0["event_loop_permille"] }.max() ?? 0) / 1_000)
+    }
+
+    fileprivate func weight(in order: FleetView.Order) -> Double {
+        switch order {
+        case .trouble: hasTrouble ? 1 : 0
+        case .name: 0
+        case .size: Double(bytes)
+        case .used: usedRatio ?? -1
+        case .loop: loopRatio
+        }
     }
 }
