@@ -3,7 +3,7 @@ SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
 .PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-trees \
-	benchmarks simulate simulate-coverage models mutants chaos soak compose-test programs package install clean \
+	benchmarks simulate simulate-coverage models mutants chaos soak page-test compose-test programs package install clean \
 	check api-check docs fleet etcd-clients etcd-messages test-sources test-build test-units test-clocked test-end-to-end \
 	test-deployment test-soak test-etcd test-fleet test-worlds test-pieces test-outside
 
@@ -111,7 +111,7 @@ test-etcd:
 	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults
 
 test-fleet:
-	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_runbook test_operators
+	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_runbook test_operators test_lost_fleet
 
 test-worlds:
 	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..$(WORLDS)
@@ -222,6 +222,7 @@ soak: ## operators and applications under faults, slow links, and a fleet that g
 	# Its greedy client would leave the operators of the other fleets too little processor time.
 	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SlowLinksSoakTests
 	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_growth
+	FLOTILLA_BIN=.build/tested/release FLOTILLA_TEST_CLUSTERS=1000 $(PYTHON_TESTS) test_lost_fleet -k many_clusters
 
 etcd-clients: ## Kubernetes, Patroni and other clients of etcd under faults, for 45 minutes (FLOTILLA_SOAK_SECONDS=1800)
 	ops/need-packages $(LIBRARIES) $(TOOLS) patroni postgresql python3-etcd python3-venv
@@ -237,6 +238,11 @@ etcd-messages: ## generates Services/etcd/Messages from Services/etcd/Protos
 	FLOTILLA_WITH_ETCD=1 swift build --scratch-path .build/generator --product protoc-gen-swift
 	protoc --plugin=.build/generator/debug/protoc-gen-swift --swift_opt=Visibility=Package \
 		--swift_out=Services/etcd/Messages --proto_path=Services/etcd/Protos Services/etcd/Protos/*.proto
+
+page-test: ## looks at the exporter's status page in Chromium
+	ops/need-packages $(LIBRARIES) chromium fonts-liberation python3
+	Tests/scripts/build-tests
+	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_status_page
 
 compose-test: ## brings up docker-compose.yml for real, kills the leader's container, and looks at what is left
 	Tests/scripts/compose-test

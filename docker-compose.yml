@@ -20,7 +20,7 @@
 # FLOTILLA_ETCD_PORT        port of the gateway, the same inside and outside                            (2379)
 # FLOTILLA_NEVER_CREATE     true for a gateway that never starts an empty store                         (false)
 # FLOTILLA_TLS              accept, or off for nodes that encrypt nothing                               (accept)
-# FLOTILLA_INTERVAL, FLOTILLA_KEEP                      seconds between two snapshots, snapshots kept (300, 10)
+# FLOTILLA_INTERVAL, FLOTILLA_KEEP                      seconds between two snapshots, snapshots kept (as needed, 10)
 # FLOTILLA_LOG_LEVEL, FLOTILLA_LOG_FORMAT               (info, text)
 # FLOTILLA_DETAILS          clusters of which the exporter tells about single servers, a pattern (none)
 
@@ -157,7 +157,7 @@ services:
     environment:
       FLOTILLA_ENDPOINTS: *endpoints
       FLOTILLA_DATABASE: /var/lib/flotilla/archive.sqlite
-      FLOTILLA_INTERVAL: ${FLOTILLA_INTERVAL:-300}
+      FLOTILLA_INTERVAL: ${FLOTILLA_INTERVAL:-}
       FLOTILLA_KEEP: ${FLOTILLA_KEEP:-10}
       FLOTILLA_LISTEN: 0.0.0.0:9465
       FLOTILLA_LOG_LEVEL: ${FLOTILLA_LOG_LEVEL:-info}

@@ -83,6 +83,13 @@ import Testing
             "restore", "--database", "x.db", "--from", "c", "--to-time", "2026-02-30T00:00:00Z", "--cluster", "d",
             "--members", "n1",
         ],
+        ["run", "--database", "x.db", "--interval", "5", "--check-interval", "5"],
+        ["restore", "--database", "x.db", "--all", "--from", "c"],
+        ["restore", "--database", "x.db", "--all", "--to-index", "5"],
+        ["restore", "--database", "x.db", "--all", "--clusters", ","],
+        ["restore", "--database", "x.db", "--all", "--copies", "x"],
+        ["restore", "--database", "x.db", "--from", "c", "--cluster", "d"],
+        ["restore", "--database", "x.db", "--from", "c", "--members", "n1"],
         ["restore", "--database", "x.db", "--cluster", "c", "--members", "n1"],
         ["restore", "--database", "x.db", "--snapshot", "1", "--cluster", "c", "--members", "n1,n1"],
         ["restore", "--database", "x.db", "--from", "c", "--cluster", "c/d", "--members", "n1"],
@@ -116,6 +123,33 @@ import Testing
             "127.0.0.1:1",
         ])
         #expect(ran.status == 4, "\(ran)")
+    }
+
+    @Test func `a restore says which later entries it leaves out`() async throws {
+        let shelf = try Shelf()
+        try shelf.add(10)
+        try shelf.addLog(11...110)
+        let restore = ["restore", "--database", shelf.path, "--from", "kv", "--cluster", "c", "--members", "n1"]
+        let nowhere = ["FLOTILLA_ENDPOINTS": "127.0.0.1:1"]
+        async let latest = run(restore + ["--to-index", "latest"], nowhere)
+        #expect(await run(restore, nowhere).errors.hasPrefix("note: 100 later entries of kv are left out"))
+        #expect(await !latest.errors.contains("note:"))
+    }
+
+    @Test(arguments: [false, true])
+    func `the list shows a deletion by its record, or by the last entry`(isRecorded: Bool) async throws {
+        let shelf = try Shelf()
+        try shelf.add(10)
+        #expect(await !run(["list", "--database", shelf.path]).output.contains("deleted"))
+        if isRecorded {
+            try shelf.database.noteDeletion(of: ["\(Shelf.cluster)"], at: 11_000_000_000)
+        } else {
+            try shelf.addLog(Shelf.entries([(11, .endOfLife, ByteBuffer())]))
+        }
+        #expect(
+            await run(["list", "--database", shelf.path]).output.hasSuffix("\tdeleted at 1970-01-01T00:00:11.000Z\n"))
+        let plan = try RestorePlan(shelf.database, snapshot: nil, of: "kv", to: .latest)
+        #expect(try plan.notes(shelf.database) == ["kv was deleted at 1970-01-01T00:00:11.000Z"])
     }
 
     @Test func `a cluster is removed with all its snapshots, and its namesake stays`() async throws {

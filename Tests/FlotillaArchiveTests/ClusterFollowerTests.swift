@@ -59,7 +59,8 @@ import Testing
         let followed = FollowedCluster(view, archived: try shelf.database.end(of: cluster.id))
         let follower = ClusterFollower(
             cluster: followed, client: client, database: shelf.database, configuration: configuration,
-            counters: counters, limiters: limiters, newSnapshots: WakeSignal(), logger: .silent)
+            counters: counters, limiters: limiters, logLimiters: NodeLimiters(1), newSnapshots: WakeSignal(),
+            logger: .silent)
         let running = Task { try await follower.run() }
         defer { running.cancel() }
         try await body(followed)
@@ -133,6 +134,19 @@ import Testing
         // One member has gone on alone from entry 15, in a later term.
         nodes[0].follow(try member(at: 20, term: 9))
         try await following(view(through: 20, term: 9)) { _ in try await until { try newest() == "20 from kv@n1" } }
+    }
+
+    @Test func `a large cluster with a few new entries gets no snapshot, and is fresh by its log`() async throws {
+        try shelf.add(10, archivedAt: Date.now.milliseconds, isLarge: true)
+        try shelf.addLog(11...20)
+        for node in nodes { node.follow(try member(at: 20)) }
+        let view = view(through: 20)
+        try shelf.cover(20, until: 500)
+        try await following(view, archivesLogs: true) { followed in
+            try await until { followed.freshness.snapshot.timeIntervalSince1970 > 10 }
+            #expect(followed.freshness.snapshot.timeIntervalSince1970 == 500)
+            #expect(nodes.allSatisfy { $0.received.takings == 0 })
+        }
     }
 
     @Test func `the log is read before a snapshot removes it, and all members are told to keep it`() async throws {

@@ -91,6 +91,21 @@ import Testing
         #expect(freshness.isEmpty)
     }
 
+    @Test mutating func `a deletion is recorded only if a node confirms it, and until the cluster is seen again`()
+        async throws
+    {
+        func deletion() throws -> Int64? { try shelf.database.recordedDeletion(of: "\(Shelf.cluster)") }
+        try shelf.add(10)
+        try await survey(at: 100, 10)
+        try await survey(at: 105, 10, of: [])
+        #expect(try deletion() == nil && fleet.undeleted.count == 1, "the nodes may have lost their disks")
+        let confirmed = FleetSurvey(clusters: [], answered: [], silent: [], deleted: [Shelf.cluster])
+        _ = try await fleet.update(with: confirmed, now: Date(timeIntervalSince1970: 110))
+        #expect(try deletion() == 110_000_000_000 && fleet.undeleted.isEmpty)
+        try await survey(at: 115, 10)
+        #expect(try deletion() == nil && fleet.undeleted.count == 1)
+    }
+
     @Test mutating func `a cluster that has lost archived entries is a failure at once`() async throws {
         try shelf.add(10)
         try shelf.addLog(11...30)

@@ -73,10 +73,11 @@ final class Shelf {
     @discardableResult
     func add(
         _ index: LogIndex, of cluster: ClusterID = cluster, named name: String = "kv", archivedAt: Int64 = 1_000,
-        time: UInt64 = 0
+        time: UInt64 = 0, isLarge: Bool = false
     ) throws -> Int64? {
         let metadata = try Self.metadata(index, of: cluster, time: time)
-        let (file, entries) = try Self.stream(metadata)
+        let (file, entries) = try Self.stream(
+            metadata, state: isLarge ? String(repeating: "s", count: 1 << 20) : "state")
         let spool = try ChunkSpool(directory: directory.path(percentEncoded: false))
         // Two pieces, so that their order counts.
         var rest = file
@@ -104,6 +105,11 @@ final class Shelf {
     ) throws -> Bool {
         let entries = Self.entries(
             range.map { (LogIndex($0), .command, ByteBuffer(string: "entry \($0)")) }, term: term, seconds: seconds)
+        return try addLog(entries, of: cluster, at: now)
+    }
+
+    @discardableResult
+    func addLog(_ entries: ByteBuffer, of cluster: ClusterID = cluster, at now: Date = .now) throws -> Bool {
         guard let stretch = try EntryRange.verify(entries, "sample") else { return false }
         let log = NewLog(
             cluster: cluster, name: try ClusterName("kv"), stretch: stretch,

@@ -268,7 +268,6 @@ spec:
           command: [flotilla-archiver, run]
           env:
             - {name: FLOTILLA_DATABASE, value: /var/lib/flotilla/archive.sqlite}
-            - {name: FLOTILLA_INTERVAL, value: "300"}
             - {name: FLOTILLA_KEEP, value: "10"}
             - {name: FLOTILLA_LISTEN, value: "0.0.0.0:9465"}
             - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}

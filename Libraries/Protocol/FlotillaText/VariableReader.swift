@@ -32,7 +32,8 @@ package enum VariableReader: String, CaseIterable, Sendable {
             ]
         case .archiver:
             Self.ofServices + [
-                "DATABASE", "CLUSTERS", "INTERVAL", "KEEP", "KEEP_DAYS", "LEVEL", "SNAPSHOTS_ONLY", "COPY_COMMAND",
+                "DATABASE", "CLUSTERS", "INTERVAL", "CHECK_INTERVAL", "KEEP", "KEEP_DAYS", "LEVEL", "SNAPSHOTS_ONLY",
+                "COPY_COMMAND",
             ]
         case .exporter: Self.ofServices + ["TIMEOUT", "DETAILS", "DETAIL_LIMIT"]
         case .gateway:

@@ -150,6 +150,13 @@ extension FlotillaClient {
         }
     }
 
+    /// Whether a node has stored the end of a cluster. `false` proves nothing: the node may not know.
+    package func knowsDeletion(
+        of cluster: ClusterID, named name: ClusterName, at address: NodeAddress, by deadline: NIODeadline
+    ) async throws -> Bool {
+        try await inspect(name, cluster, at: address, deadline)?.isDeleted ?? false
+    }
+
     /// Gives requests up to a minute more while long answers arrive on their connection. On a slow link they would
     /// otherwise time out and be repeated, while their first answers still fill the link.
     package func waitBehindLongAnswers() { eventLoop.execute { [core] in core.value.waitsBehindLongAnswers = true } }

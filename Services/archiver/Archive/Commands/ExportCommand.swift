@@ -46,7 +46,7 @@ struct ExportCommand: ControlCommand {
                 try? FileManager.default.removeItem(atPath: unfinished)
                 throw error
             }
-            let bytes = found.fileBytes + found.entryBytes
+            let bytes = found.bytes
             switch archive.output {
             case .json: try context.json(View(snapshot: snapshot, file: to, bytes: bytes))
             case .text: context.output.line("\(found.label): \(bytes) bytes in \(to)")

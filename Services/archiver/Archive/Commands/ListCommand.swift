@@ -30,6 +30,8 @@ struct ListCommand: ControlCommand {
         var reachesTime: String
         /// The latest time to which such a restore can go.
         var coversUntil: String
+        /// When the cluster was deleted, if it was.
+        var deletedAt: String?
     }
 
     func execute(_ context: ControlContext) async throws {
@@ -46,6 +48,7 @@ struct ListCommand: ControlCommand {
                         "\(view.id)\t\(view.cluster)\t\(view.machine)\tindex \(view.index)\tterm \(view.term)\t\(view.time)\t"
                             + "\(view.bytes) bytes, \(view.storedBytes) stored\tfrom \(view.source)\treaches index \(view.reachesIndex) at \(view.reachesTime)"
                             + "\tcovers until \(view.coversUntil)\tid \(view.clusterID)"
+                            + (view.deletedAt.map { "\tdeleted at \($0)" } ?? "")
                     )
                 }
             }
@@ -59,7 +62,12 @@ struct ListCommand: ControlCommand {
             let snapshots = Array(rest.prefix { $0.clusterID == identity })
             rest.removeFirst(snapshots.count)
             let coverage = try database.coverage(of: identity)
-            views += try zip(snapshots, database.reaches(of: snapshots)).map { try view(of: $0, $1, coverage) }
+            let deletion = try snapshots.max { $1.isLater(than: $0) }.flatMap(database.deletion(after:))
+            views += try zip(snapshots, database.reaches(of: snapshots)).map { snapshot, reach in
+                var view = try view(of: snapshot, reach, coverage)
+                view.deletedAt = deletion.map { TimestampFormat.text($0) }
+                return view
+            }
         }
         return views
     }
@@ -73,7 +81,7 @@ struct ListCommand: ControlCommand {
             machineVersion: snapshot.machineVersion, index: snapshot.logIndex, term: snapshot.term,
             time: TimestampFormat.text(snapshot.time),
             members: try JSONDecoder().decode([ArchivedSnapshot.Member].self, from: Data(snapshot.members.utf8)),
-            source: snapshot.source, bytes: snapshot.fileBytes + snapshot.entryBytes, storedBytes: snapshot.storedBytes,
+            source: snapshot.source, bytes: snapshot.bytes, storedBytes: snapshot.storedBytes,
             archivedAt: TimestampFormat.text(snapshot.archivedAt &* 1_000_000), seconds: snapshot.seconds,
             reachesIndex: reach.index, reachesTime: TimestampFormat.text(reach.time),
             coversUntil: TimestampFormat.text(covered))

@@ -10,7 +10,7 @@ import Foundation
 struct RestoreCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore",
-        abstract: "Makes a new cluster of what is archived of another, or of what a node has kept of it.",
+        abstract: "Makes new clusters of what is archived, or of what a node has kept of a deleted one.",
         discussion: """
             It begins with a snapshot. With --to-index or --to-time it goes on with the archived log after that, through an \
             entry or a moment; without --snapshot it begins with the newest snapshot of --from that is not after that. \
@@ -19,6 +19,9 @@ struct RestoreCommand: ControlCommand {
 
             With --discarded it is made of a deleted server, which its node keeps for some days. `flotilla-archiver \
             discarded` lists these. No archive is needed.
+
+            With --all it restores every cluster that was not deleted, under its name and with its size: its latest state, or \
+            that of --to-time. If it is interrupted or some clusters fail, run it again.
             """)
 
     @Option(help: "Nodes to connect to (default 127.0.0.1:7401).") var endpoints: String?
@@ -32,8 +35,17 @@ struct RestoreCommand: ControlCommand {
     @Option(help: ArgumentHelp("The last entry to restore, or 'latest'.", valueName: "index")) var toIndex: String?
     @Option(help: ArgumentHelp("The last moment to restore, as in 2026-11-22T10:15:30Z.", valueName: "time"))
     var toTime: String?
-    @Option(help: "The name of the new cluster.") var cluster: String
-    @Option(help: "The nodes that are to have a member, separated by commas.") var members: String
+    @Option(help: "The name of the new cluster.") var cluster: String?
+    @Option(
+        help:
+            "The nodes that are to have a member, separated by commas. With --all, those to choose from (default all).")
+    var members: String?
+    @Flag(help: "Restore all clusters.") var all = false
+    @Option(help: "With --all: only these clusters, separated by commas.") var clusters: String?
+    @Option(
+        help: ArgumentHelp(
+            "A folder with what the copy command has taken, in place of the archive.", valueName: "directory"))
+    var copies: String?
     @Flag(help: "Raise a tree's revision above all that it may have had. That drops its history. Gateways need it.")
     var raise = false
     @OptionGroup var archive: ArchiveOptions
@@ -51,16 +63,14 @@ struct RestoreCommand: ControlCommand {
         guard toIndex == nil || toTime == nil else {
             throw ValidationError("--to-index and --to-time exclude each other")
         }
-        if discarded != nil {
-            guard snapshot == nil, from == nil, id == nil else {
-                throw ValidationError("--discarded excludes --snapshot, --from and --id")
-            }
-        } else if snapshot == nil, from == nil {
-            throw ValidationError("--snapshot, --from or --discarded is needed")
+        guard copies == nil || archive.database == nil && discarded == nil else {
+            throw ValidationError("--copies excludes --database and --discarded")
         }
         do {
-            _ = try ClusterName(cluster)
-            guard try Set(nodes()).count == nodes().count, try !nodes().isEmpty, try nodes().count <= Limits.members
+            if all { try validateAll() } else { try validateOne() }
+            let nodes = try nodes()
+            guard members == nil || !nodes.isEmpty, Set(nodes).count == nodes.count,
+                all || nodes.count <= Limits.members
             else {
                 throw ValidationError("--members: 1 to \(Limits.members) different nodes are needed")
             }
@@ -68,9 +78,27 @@ struct RestoreCommand: ControlCommand {
         _ = try target()
     }
 
-    private func nodes() throws -> [NodeName] { try TypedText.list(members).map { try NodeName($0) } }
+    private func validateOne() throws {
+        if discarded != nil {
+            guard snapshot == nil, from == nil, id == nil else {
+                throw ValidationError("--discarded excludes --snapshot, --from and --id")
+            }
+        } else if snapshot == nil, from == nil {
+            throw ValidationError("--snapshot, --from, --discarded or --all is needed")
+        }
+        guard clusters == nil else { throw ValidationError("--clusters goes with --all") }
+        guard members != nil else { throw ValidationError("--members is needed") }
+        _ = try newName()
+    }
 
-    private func target() throws -> RestoreTarget {
+    private func newName() throws -> ClusterName {
+        guard let cluster else { throw ValidationError("--cluster is needed") }
+        return try ClusterName(cluster)
+    }
+
+    func nodes() throws -> [NodeName] { try TypedText.list(members ?? "").map { try NodeName($0) } }
+
+    func target() throws -> RestoreTarget {
         if let toIndex {
             if toIndex == "latest" { return .latest }
             guard let index = UInt64(toIndex), index > 0, index <= Limits.position else {
@@ -95,28 +123,49 @@ struct RestoreCommand: ControlCommand {
             let last = try await restore(source, context)
             return try show(last, of: source, snapshot: nil, context)
         }
-        try await archive.withDatabase(context) { database in
-            let plan = try RestorePlan(database, snapshot: snapshot, of: from, identity: id, to: try target())
-            let source = ArchivedSource(database: database, plan: plan)
-            let last = try await restore(source, context)
-            try show(last, of: source, snapshot: plan.snapshot.number, context)
+        guard let copies else {
+            return try await archive.withDatabase(context) { try await restore(from: $0, context) }
         }
+        let folder = try CopyFolder(at: copies) { files in
+            if files > 0, files % 5_000 == 0 { context.errors.line("\(files) files are read") }
+        }
+        if let first = folder.foreignFiles.first {
+            context.note("\(folder.foreignFiles.count) files are no copies, and are not used, such as \(first)")
+        }
+        if toTime != nil { context.note("copies give the last state that they have of that moment or before") }
+        try await restore(from: folder, context)
+    }
+
+    private func restore(from backups: any Backups, _ context: ControlContext) async throws {
+        if all { return try await restoreAll(from: backups, context) }
+        let plan = try RestorePlan(backups, snapshot: snapshot, of: from, identity: id, to: try target())
+        for note in try plan.notes(backups) { context.note(note) }
+        let source = ArchivedSource(database: backups, plan: plan)
+        let last = try await restore(source, context)
+        try show(last, of: source, snapshot: copies == nil ? plan.snapshot.number : nil, context)
     }
 
     private func restore(_ source: any RestoreSource, _ context: ControlContext) async throws -> Restoration.End {
+        try await withClient(context) { client in
+            try await Restoration(
+                client: client, source: source, name: try newName(), nodes: try nodes(), raisesRevision: raise,
+                report: { context.errors.line($0) }
+            ).run()
+        }
+    }
+
+    func withClient<Value>(
+        _ context: ControlContext, _ body: (FlotillaClient) async throws -> Value
+    ) async throws -> Value {
         let settings = ServiceSettings(environment: context.environment)
         var configuration = ClientConfiguration()
         configuration.certsDirectory = settings.text("certs-dir", certsDir)
         let client = try await FlotillaClient.connect(
             to: try settings.endpoints(endpoints), configuration: configuration)
         do {
-            let last = try await Restoration(
-                client: client, source: source, name: try ClusterName(cluster), nodes: try nodes(),
-                raisesRevision: raise,
-                report: { context.errors.line($0) }
-            ).run()
+            let value = try await body(client)
             await client.shutdown()
-            return last
+            return value
         } catch {
             await client.shutdown()
             throw error
@@ -126,7 +175,7 @@ struct RestoreCommand: ControlCommand {
     private func show(
         _ last: Restoration.End, of source: any RestoreSource, snapshot: Int64?, _ context: ControlContext
     ) throws {
-        let time = TimestampFormat.text(Int64(clamping: last.time))
+        let (cluster, time) = (try newName().description, TimestampFormat.text(Int64(clamping: last.time)))
         switch archive.output {
         case .json:
             let names = try nodes().map(\.description)

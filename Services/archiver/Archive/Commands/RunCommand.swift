@@ -18,13 +18,16 @@ struct RunCommand: ControlCommand {
     @Option(help: ArgumentHelp("The archive's file; made where there is none.", valueName: "file")) var database:
         String?
     @Option(help: "The clusters to archive, separated by commas (default all).") var clusters: String?
-    @Option(help: "Seconds from one snapshot of a cluster that changes to the next, at most (default 300).")
+    @Option(
+        help: "Seconds between the copies of a cluster that changes, and between checks for a snapshot (default 300).")
+    var checkInterval: String?
+    @Option(help: "In its place: seconds from one snapshot of a cluster to the next, however little has changed.")
     var interval: String?
-    @Option(help: "Snapshots of each cluster that stay, about an interval apart (default 10).") var keep: String?
+    @Option(help: "Snapshots of each cluster that stay, at least an interval apart (default 10).") var keep: String?
     @Option(help: "How many days one can go back at most (default no limit).") var keepDays: String?
     @Option(help: "zlib's level, from 1, the fastest, to 9, the shortest (default 3).") var level: String?
     @Flag(help: "Archive snapshots only, and not the logs between them.") var snapshotsOnly = false
-    @Option(help: "A shell command that takes a copy of each new snapshot away from this machine (default none).")
+    @Option(help: "A shell command that takes copies of the newest backups away from this machine (default none).")
     var copyCommand: String?
     @Option(help: "HOST:PORT that serves /metrics and /healthz (default none).") var listen: String?
     @Option(help: ArgumentHelp("The password that /metrics asks for; any user name will do.", valueName: "file"))
@@ -58,7 +61,9 @@ struct RunCommand: ControlCommand {
         if let command = configuration.copyCommand {
             services.append(
                 SnapshotCopier(
-                    command, of: archive, at: configuration.database, counters: counters, newSnapshots: newSnapshots,
+                    command, of: archive, at: configuration.database,
+                    logInterval: configuration.deferral == nil ? nil : configuration.interval, counters: counters,
+                    newSnapshots: newSnapshots,
                     logger: logger))
         }
         let manager = ServiceManager(environment: context.environment, logger: logger)
@@ -90,9 +95,13 @@ struct RunCommand: ControlCommand {
             }
             if configuration.clusters == [] { throw ServiceSettingError("clusters", "'\(names)' names no cluster") }
         }
-        if let seconds = try settings.number("interval", interval, in: 1...31_536_000) {
-            configuration.interval = .seconds(seconds)
+        let fixed = try settings.number("interval", interval, in: 1...31_536_000)
+        let checked = try settings.number("check-interval", checkInterval, in: 1...31_536_000)
+        guard fixed == nil || checked == nil else {
+            throw ServiceSettingError("check-interval", "it excludes interval")
         }
+        if let seconds = fixed ?? checked { configuration.interval = .seconds(seconds) }
+        configuration.defersSnapshots = fixed == nil
         if let count = try settings.number("keep", keep, in: 1...1_000_000) { configuration.keep = count }
         configuration.keepDays = try settings.number("keep-days", keepDays, in: 0.0...36_500)
         if let level = try settings.number("level", level, in: 1...9) { configuration.level = level }

@@ -2,17 +2,19 @@ import Foundation
 import GRDB
 
 extension ArchiveDatabase {
-    /// A cluster's newest archived snapshot, and how far the copy command has got.
+    /// How far the copy command has got with a cluster. Times are in milliseconds since 1970.
     struct CopyState: Decodable, Sendable, FetchableRecord {
         var clusterID: String
         /// The number of the snapshot that was archived last.
         var newest: Int64
         /// The number of the snapshot that was copied last.
         var copied: Int64?
-        /// When the first snapshot after the copied one was archived, in milliseconds since 1970.
+        /// When the first snapshot after the copied one was archived.
         var uncopiedAt: Int64?
-
-        var waitsSince: Date? { uncopiedAt.map { Date(timeIntervalSince1970: Double($0) / 1_000) } }
+        /// When the first entries were archived that no copy has; `nil` if the newest snapshot is small.
+        var uncopiedLogAt: Int64?
+        /// `nil` unless the cluster is deleted.
+        var isDeletionCopied: Bool?
     }
 
     /// The state of each cluster's copies.
@@ -21,60 +23,87 @@ extension ArchiveDatabase {
             try CopyState.fetchAll(
                 db,
                 sql: """
-                    SELECT clusterID, max(id) AS newest, copied.snapshot AS copied,
-                      min(CASE WHEN id > coalesce(copied.snapshot, 0) THEN archivedAt END) AS uncopiedAt
-                    FROM snapshot LEFT JOIN copied USING (clusterID) GROUP BY clusterID ORDER BY newest
-                    """)
+                    WITH state AS (
+                      SELECT clusterID, max(id) AS newest, copied.snapshot AS copied,
+                        min(CASE WHEN id > coalesce(copied.snapshot, 0) THEN archivedAt END) AS uncopiedAt
+                      FROM snapshot LEFT JOIN copied USING (clusterID) GROUP BY clusterID
+                    ), base AS (
+                      SELECT state.*, term, fileBytes + entryBytes AS bytes,
+                        max(snapshot.logIndex, coalesce(copiedLog.logIndex, 0)) AS through
+                      FROM state JOIN snapshot ON id = newest LEFT JOIN copiedLog ON copiedLog.clusterID = state.clusterID
+                    )
+                    SELECT clusterID, newest, copied, uncopiedAt, isCopied AS isDeletionCopied, CASE WHEN bytes > ? THEN (
+                      SELECT archivedAt FROM logChunk
+                      WHERE clusterID = base.clusterID AND lastIndex > through AND lastTerm >= term
+                        AND firstIndex >= coalesce((
+                          SELECT max(firstIndex) FROM logChunk WHERE clusterID = base.clusterID AND firstIndex <= through
+                        ), 0)
+                      ORDER BY firstIndex LIMIT 1) END AS uncopiedLogAt
+                    FROM base LEFT JOIN deleted USING (clusterID) ORDER BY newest
+                    """, arguments: [SnapshotDeferral.smallBytes])
         }
     }
 
-    /// Returns a cluster's last archived snapshot, and whether another cluster in the archive has the same name.
-    func newestSnapshot(of cluster: String) throws -> (snapshot: ArchivedSnapshot, hasNamesake: Bool)? {
-        try reader.read { db in
+    /// Chooses what the next copy of a cluster has.
+    ///
+    /// - Parameter isOfLog: whether the newest snapshot has been copied, so that the log after it is wanted.
+    /// - Throws: `ArchiveError` with `notFound`.
+    func nextCopy(of cluster: String, isOfLog: Bool) throws -> ArchiveCopy {
+        let (snapshot, hasNamesake, copiedIndex) = try reader.read { db in
             let sql = "SELECT * FROM snapshot WHERE id = (SELECT max(id) FROM snapshot WHERE clusterID = ?)"
-            guard let snapshot = try ArchivedSnapshot.fetchOne(db, sql: sql, arguments: [cluster]) else { return nil }
+            guard let snapshot = try ArchivedSnapshot.fetchOne(db, sql: sql, arguments: [cluster]) else {
+                throw ArchiveError(.notFound, "the archive has no snapshot of the cluster \(cluster)")
+            }
             let namesake = try Int.fetchOne(
                 db, sql: "SELECT 1 FROM snapshot WHERE cluster = ? AND clusterID <> ? LIMIT 1",
                 arguments: [snapshot.cluster, cluster])
-            return (snapshot, namesake != nil)
+            let copied = try Int64.fetchOne(
+                db, sql: "SELECT logIndex FROM copiedLog WHERE clusterID = ?", arguments: [cluster])
+            return (snapshot, namesake != nil, copied ?? 0)
         }
+        if let time = try recordedDeletion(of: cluster) {
+            let logs = try logs(of: cluster, after: snapshot)
+            return ArchiveCopy(kind: .deletion(at: time), snapshot: snapshot, logs: logs, hasNamesake: hasNamesake)
+        }
+        // A snapshot that has just been archived may have made the log needless.
+        let logs = isOfLog ? try logs(of: cluster, after: snapshot).filter { $0.lastIndex > copiedIndex } : []
+        return ArchiveCopy(
+            kind: logs.isEmpty ? .snapshot : .log, snapshot: snapshot, logs: logs, hasNamesake: hasNamesake)
     }
 
-    /// Records that the copy command has copied a snapshot.
-    func noteCopy(of snapshot: ArchivedSnapshot) throws {
+    /// Records that the copy command has taken a copy.
+    func note(_ copy: ArchiveCopy) throws {
+        let cluster = copy.snapshot.clusterID
         try writeAlone(adding: 0) { db in
+            // After a snapshot the log begins anew, since the command may take copies to a new place.
+            try db.execute(
+                sql: "INSERT OR REPLACE INTO copiedLog (clusterID, logIndex) VALUES (?, ?)",
+                arguments: [cluster, copy.lastIndex])
+            guard copy.kind != .log else { return }
             try db.execute(
                 sql: "INSERT OR REPLACE INTO copied (clusterID, snapshot) VALUES (?, ?)",
-                arguments: [snapshot.clusterID, snapshot.number])
+                arguments: [cluster, copy.snapshot.number])
+            guard copy.kind != .snapshot else { return }
+            try db.execute(sql: "UPDATE deleted SET isCopied = 1 WHERE clusterID = ?", arguments: [cluster])
         }
     }
 
-    /// Writes a snapshot into a new archive. When this returns, that archive is a single file and is verified.
-    ///
-    /// - Parameters:
-    ///   - path: the new archive's file, which must not exist.
-    ///   - source: an archive that was opened for reading, so that nothing is pruned from it meanwhile.
-    static func make(at path: String, of snapshot: ArchivedSnapshot, in source: ArchiveDatabase) async throws {
-        let copy = try await source.reading { _ in try ArchiveDatabase(path: path, for: .archiving) }
-        do {
-            try await copy.writing { copy in
-                let spool = try ChunkSpool(directory: directory(of: path))
-                while let chunk = try source.chunk(spool.count, of: snapshot) { try spool.append(chunk) }
-                _ = try copy.add(snapshot, spool)
-            }
-            try await ArchiveReader(database: copy, snapshot: snapshot).read()
-        } catch {
-            try? await copy.writing { try $0.close() }
-            throw error
-        }
-        try await copy.writing { copy in
-            try copy.close()
-            // With a write-ahead log, SQLite must make files beside the database to read it. Backups are often read-only.
-            let file = try DatabaseQueue(path: path)
-            let mode = try file.inDatabase { try String.fetchOne($0, sql: "PRAGMA journal_mode = DELETE") }
-            try file.close()
-            guard mode == "delete" else {
-                throw ArchiveError(.damaged, "\(snapshot.label): a part of its copy is in another file")
+    /// Adds stretches of another archive as they are, in one transaction.
+    func add(_ logs: [ArchivedLog], from source: ArchiveDatabase) throws {
+        guard !logs.isEmpty else { return }
+        let columns = """
+            id, cluster, clusterID, firstIndex, lastIndex, firstTerm, lastTerm, firstTime, lastTime, rawBytes, checksum,
+            data, archivedAt
+            """
+        try writeAlone(adding: 0) { db in
+            for log in logs {
+                let row = try source.reader.read {
+                    try Row.fetchOne($0, sql: "SELECT \(columns) FROM logChunk WHERE id = ?", arguments: [log.id])
+                }
+                guard let row else { throw ArchiveError(.notFound, "\(log.label) are not in the archive any more") }
+                try db.execute(
+                    sql: "INSERT INTO logChunk (\(columns)) VALUES (\(databaseQuestionMarks(count: row.count)))",
+                    arguments: StatementArguments(row.databaseValues))
             }
         }
     }

@@ -1,7 +1,7 @@
 import FlotillaWire
 import GRDB
 
-/// The clusters that existed at the last survey. An archiver that starts expects them, even if their nodes are down.
+/// Which clusters exist. An archiver that starts expects those of its last survey, even if their nodes are down.
 extension ArchiveDatabase {
     /// - Throws: `NameError` or `ArchiveError` for a row that can't be read.
     func expectedClusters() throws -> [ClusterPage.Cluster] {
@@ -29,10 +29,43 @@ extension ArchiveDatabase {
                 try db.execute(
                     sql: "INSERT OR REPLACE INTO expected (clusterID, cluster, nodes) VALUES (?, ?, ?)",
                     arguments: [view.id.description, view.name.description, nodes])
+                // A member may have gone on alone before it heard of the deletion.
+                try db.execute(sql: "DELETE FROM deleted WHERE clusterID = ?", arguments: [view.id.description])
             }
             for id in gone {
                 try db.execute(sql: "DELETE FROM expected WHERE clusterID = ?", arguments: [id.description])
             }
+        }
+    }
+
+    func namesWithoutSnapshot() throws -> [String] {
+        try reader.read { db in
+            guard try db.tableExists("expected") else { return [] }
+            return try String.fetchAll(
+                db, sql: "SELECT DISTINCT cluster FROM expected WHERE cluster NOT IN (SELECT cluster FROM snapshot)")
+        }
+    }
+
+    /// Records that clusters were deleted. Those that the archive has nothing of need no record.
+    ///
+    /// - Parameter time: when that was found out, in nanoseconds since 1970.
+    func noteDeletion(of clusters: [String], at time: Int64) throws {
+        guard !clusters.isEmpty else { return }
+        try writeAlone(adding: clusters.count * 128) { db in
+            for cluster in clusters {
+                try db.execute(
+                    sql: """
+                        INSERT OR IGNORE INTO deleted (clusterID, time)
+                        SELECT clusterID, ?2 FROM snapshot WHERE clusterID = ?1 LIMIT 1
+                        """, arguments: [cluster, time])
+            }
+        }
+    }
+
+    func recordedDeletion(of cluster: String) throws -> Int64? {
+        try reader.read { db in
+            guard try db.tableExists("deleted") else { return nil }
+            return try Int64.fetchOne(db, sql: "SELECT time FROM deleted WHERE clusterID = ?", arguments: [cluster])
         }
     }
 }

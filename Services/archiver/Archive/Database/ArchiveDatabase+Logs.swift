@@ -26,6 +26,9 @@ package struct ArchivedLog: Codable, Equatable, Sendable, FetchableRecord {
     package var archivedAt: Int64
 
     var label: String { "entries \(firstIndex) to \(lastIndex) of \(cluster)" }
+
+    /// Whether it has entries after a snapshot. If it ends in an earlier term, the cluster has lost them.
+    func follows(_ snapshot: ArchivedSnapshot) -> Bool { lastIndex > snapshot.logIndex && lastTerm >= snapshot.term }
 }
 
 /// A stretch of a log that is about to be archived.
@@ -112,11 +115,11 @@ extension ArchiveDatabase {
     }
 
     /// The last stretch of a cluster's log.
-    func lastLog(of cluster: ClusterID) throws -> ArchivedLog? {
+    func lastLog(of cluster: String) throws -> ArchivedLog? {
         try reader.read { db in
             try ArchivedLog.fetchOne(
                 db, sql: "SELECT \(Self.columns) FROM logChunk WHERE clusterID = ? ORDER BY firstIndex DESC LIMIT 1",
-                arguments: [cluster.description])
+                arguments: [cluster])
         }
     }
 

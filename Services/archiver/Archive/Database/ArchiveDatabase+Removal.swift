@@ -42,7 +42,7 @@ extension ArchiveDatabase {
         // The log goes first: if this is interrupted, the cluster still has a snapshot and so is still listed.
         let logs = try removeLogs(of: cluster, through: .max)
         try removing { db in
-            for table in ["coverage", "copied", "expected"] where try db.tableExists(table) {
+            for table in ["coverage", "copied", "copiedLog", "expected", "deleted"] where try db.tableExists(table) {
                 try db.execute(sql: "DELETE FROM \(table) WHERE clusterID = ?", arguments: [cluster])
             }
         }

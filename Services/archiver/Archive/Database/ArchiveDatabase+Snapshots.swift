@@ -27,32 +27,6 @@ extension ArchiveDatabase {
         }
     }
 
-    /// The snapshots of one cluster, the newest last. There is at least one.
-    ///
-    /// - Parameter identity: which cluster is meant, if several have the name.
-    /// - Throws: `ArchiveError` with `notFound`, or with `invalid` and a list of the clusters if the name is ambiguous.
-    func snapshots(ofOne name: String, identity: String?) throws -> [ArchivedSnapshot] {
-        let all = try snapshots(of: name).filter { identity == nil || $0.clusterID == identity?.lowercased() }
-            .sorted { ($0.term, $0.logIndex) < ($1.term, $1.logIndex) }
-        let newest = Dictionary(all.map { ($0.clusterID, $0) }) { _, later in later }.values.sorted {
-            $0.number < $1.number
-        }
-        guard !all.isEmpty else {
-            throw ArchiveError(
-                .notFound, "the archive has no snapshot of \(name)\(identity.map { " with the identity \($0)" } ?? "")")
-        }
-        guard newest.count == 1 else {
-            let lines = newest.map {
-                "\($0.clusterID) (newest snapshot of \(TimestampFormat.text($0.time)), from \($0.source))"
-            }
-            throw ArchiveError(
-                .invalid,
-                "\(newest.count) clusters in the archive are named \(name); choose one with --id: "
-                    + lines.joined(separator: ", "))
-        }
-        return all
-    }
-
     /// Puts a snapshot with all its pieces into the archive, in one transaction.
     ///
     /// - Returns: its number; `nil` if another archiver has stored the same snapshot meanwhile.

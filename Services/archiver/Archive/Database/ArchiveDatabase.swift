@@ -217,8 +217,8 @@ package struct ArchiveDatabase: Sendable {
         return migrator
     }
 
-    /// The tables and the index that release 0.3 added. They are not a migration, so earlier releases can still read
-    /// and write the archive.
+    /// The tables and the index that releases 0.3 and 0.4 added. They are not a migration, so earlier releases can still
+    /// read and write the archive.
     private static let additions = """
         CREATE TABLE IF NOT EXISTS coverage (
           clusterID TEXT NOT NULL PRIMARY KEY,
@@ -234,6 +234,15 @@ package struct ArchiveDatabase: Sendable {
           clusterID TEXT NOT NULL PRIMARY KEY,
           cluster TEXT NOT NULL,
           nodes TEXT NOT NULL
+        ) WITHOUT ROWID;
+        CREATE TABLE IF NOT EXISTS copiedLog (
+          clusterID TEXT NOT NULL PRIMARY KEY,
+          logIndex INTEGER NOT NULL
+        ) WITHOUT ROWID;
+        CREATE TABLE IF NOT EXISTS deleted (
+          clusterID TEXT NOT NULL PRIMARY KEY,
+          time INTEGER NOT NULL,
+          isCopied INTEGER NOT NULL DEFAULT 0
         ) WITHOUT ROWID;
         CREATE INDEX IF NOT EXISTS logChunkRange ON logChunk (clusterID, firstIndex, lastIndex);
         """

@@ -4,7 +4,7 @@ import NIOCore
 
 /// Reads a snapshot from the archive, and verifies every byte.
 struct ArchiveReader {
-    let database: ArchiveDatabase
+    let database: any Backups
     let snapshot: ArchivedSnapshot
 
     /// Verifies each piece and passes it to `body`, in order. At the end it verifies the snapshot as a whole.

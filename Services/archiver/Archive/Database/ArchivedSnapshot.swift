@@ -98,6 +98,12 @@ package struct ArchivedSnapshot: Codable, Equatable, Sendable, FetchableRecord, 
     var name: SnapshotName {
         SnapshotName(index: LogIndex(UInt64(clamping: logIndex)), term: Term(UInt64(clamping: term)))
     }
+    /// The size of its file and its live entries, uncompressed.
+    var bytes: Int64 { fileBytes &+ entryBytes }
+    /// Whether it is later than another snapshot of its cluster. The term matters if the cluster has lost entries.
+    func isLater(than other: ArchivedSnapshot) -> Bool { (term, logIndex) > (other.term, other.logIndex) }
+    /// Tells its cluster from namesakes, if it is that cluster's newest snapshot.
+    var origin: String { "\(clusterID) (newest snapshot of \(TimestampFormat.text(time)), from \(source))" }
     /// For messages.
     var label: String { "snapshot \(number) of \(cluster) through entry \(logIndex)" }
 }

@@ -14,8 +14,10 @@ package struct ArchiverConfiguration: Sendable {
     package var database: String
     /// The clusters to archive; `nil` for all.
     package var clusters: Set<ClusterName>?
-    /// How old a cluster's newest snapshot may become while the cluster changes.
+    /// How often a cluster that changes gets a snapshot, or is checked for the need of one.
     package var interval = Duration.seconds(300)
+    /// Whether a large cluster gets a new snapshot only when its log has grown enough. Copies of the log are made meanwhile.
+    package var defersSnapshots = true
     /// How many snapshots of each cluster stay, about an interval apart.
     package var keep = 10
     /// How many days back a restore can go at most; `nil` for no limit.
@@ -28,6 +30,8 @@ package struct ArchiverConfiguration: Sendable {
     package var copyCommand: String?
     /// Which snapshots stay as of now.
     var retention: Retention { Retention(count: keep, interval: interval, days: keepDays) }
+    /// When the log does in place of a snapshot; `nil` if it never does.
+    var deferral: SnapshotDeferral? { defersSnapshots && archivesLogs ? SnapshotDeferral(keepDays: keepDays) : nil }
 
     /// Takes the settings that have no default.
     package init(endpoints: [NodeAddress], database: String) {
@@ -36,12 +40,14 @@ package struct ArchiverConfiguration: Sendable {
     }
 }
 
-/// Keeps copies of clusters: a snapshot of each at every interval, and the committed log between them.
+/// Keeps copies of clusters: snapshots of each, and the committed log between them.
 struct Archiver: Service {
     /// How often the retention is applied to all clusters.
     private static let sweepInterval = Duration.seconds(3_600)
     /// How many snapshots are read from one node at a time: each takes a processor to compress.
     private static let pullsAtOnce = 2
+    /// How many logs catch up at one node at a time: each holds a few MiB.
+    private static let logReadsAtOnce = 8
 
     let configuration: ArchiverConfiguration
     let database: ArchiveDatabase
@@ -99,13 +105,13 @@ struct Archiver: Service {
 
     /// Surveys the fleet periodically, and starts a task for each new cluster.
     private func followClusters(of fleet: inout FollowedFleet, _ client: FlotillaClient) async throws {
-        let limiters = NodeLimiters(Self.pullsAtOnce)
+        let limiters = (snapshots: NodeLimiters(Self.pullsAtOnce), logs: NodeLimiters(Self.logReadsAtOnce))
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await sweep() }
             while true {
                 do {
                     let survey = try await FleetSurvey.take(
-                        with: client, of: configuration.clusters, previous: fleet.mark)
+                        with: client, of: configuration.clusters, known: fleet.undeleted, previous: fleet.mark)
                     for cluster in try await fleet.update(with: survey) {
                         let follower = follower(of: cluster, client, limiters)
                         group.addTask { try await follower.run() }
@@ -147,13 +153,14 @@ struct Archiver: Service {
     }
 
     private func follower(
-        of cluster: FollowedCluster, _ client: FlotillaClient, _ limiters: NodeLimiters
+        of cluster: FollowedCluster, _ client: FlotillaClient,
+        _ limiters: (snapshots: NodeLimiters, logs: NodeLimiters)
     ) -> ClusterFollower {
         var logger = logger
         logger[metadataKey: "cluster"] = "\(cluster.name)"
         logger[metadataKey: "id"] = "\(cluster.id)"
         return ClusterFollower(
             cluster: cluster, client: client, database: database, configuration: configuration, counters: counters,
-            limiters: limiters, newSnapshots: newSnapshots, logger: logger)
+            limiters: limiters.snapshots, logLimiters: limiters.logs, newSnapshots: newSnapshots, logger: logger)
     }
 }

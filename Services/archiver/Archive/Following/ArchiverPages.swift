@@ -35,7 +35,7 @@ struct ArchiverPages: Sendable {
             "flotilla_archiver_log_gaps_total", .counter,
             "How often entries had left every log before they were archived.", Double(now.gaps))
         text.add(
-            "flotilla_archiver_copies_total", .counter, "Copies of snapshots that the copy command has taken.",
+            "flotilla_archiver_copies_total", .counter, "Copies that the copy command has taken.",
             Double(now.copies))
         text.add(
             "flotilla_archiver_failures_total", .counter, "What could not be archived or copied at the first attempt.",
@@ -54,13 +54,13 @@ struct ArchiverPages: Sendable {
     private func addAges(of now: ArchiverCounters.Values, to text: inout MetricsText) {
         func age(_ date: Date?) -> Double { date.map { max(0, Date.now.timeIntervalSince($0)) } ?? 0 }
         text.add(
-            "flotilla_archiver_copy_wait_seconds", .gauge, "The longest time that a snapshot has waited for its copy.",
+            "flotilla_archiver_copy_wait_seconds", .gauge, "The longest time that a copy has been due.",
             age(now.copyWaitsSince))
         let freshness = now.clusters.map(\.freshness)
         guard !freshness.isEmpty else { return }
         text.add(
             "flotilla_archiver_oldest_snapshot_age_seconds", .gauge,
-            "The longest time since an archived snapshot had all that its cluster had committed.",
+            "The longest time since a cluster was known to need no new snapshot.",
             age(freshness.map(\.snapshot).min()))
         guard archivesLogs else { return }
         text.add(

@@ -82,7 +82,8 @@ extension ClusterFollower {
 
     private func follow(_ server: ServerPlace, after last: LogIndex) async throws -> LogArchiver.End {
         let archiver = LogArchiver(
-            client: client, database: database, cluster: cluster.name, id: cluster.id, level: configuration.level)
+            client: client, database: database, cluster: cluster.name, id: cluster.id, level: configuration.level,
+            catchingUp: logLimiters[server.id.node], clusterCount: { counters.now.clusters.count })
         return try await cluster.use(server, until: { $0.isBehind(server) }) {
             try await archiver.run(
                 from: server, after: last, read: cluster.noteRead,

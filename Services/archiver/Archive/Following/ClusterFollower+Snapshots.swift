@@ -3,7 +3,7 @@ import FlotillaWire
 import Foundation
 import Logging
 
-/// A snapshot in each interval in which the cluster has changed.
+/// A snapshot in each interval in which the cluster has changed, unless the log does in its place.
 extension ClusterFollower {
     /// How long a member gets for a snapshot before the next one is asked, at least and at most.
     private static let patience = Duration.seconds(10)...Duration.seconds(60)
@@ -56,6 +56,11 @@ extension ClusterFollower {
         let began = ContinuousClock.now
         try await database.writing { try $0.checkRoom() }
         if configuration.archivesLogs, newest != nil { try await waitForLog(through: view.goal.index) }
+        if !isNeeded, try await logSuffices(through: view.goal) {
+            cluster.noteDeferredSnapshot()
+            schedule.noteSnapshot(begunAt: began, wasNeeded: false)
+            return .zero
+        }
         do { source = try await archiveSnapshot(including: view.goal, after: source) } catch {
             // An old snapshot is better than none: the log can go on after it.
             if newest == nil, error is FlotillaError { try await archiveAnySnapshot() }
@@ -64,6 +69,18 @@ extension ClusterFollower {
         if let mark = view.mark { cluster.noteSnapshot(at: mark) }
         schedule.noteSnapshot(begunAt: began, wasNeeded: isNeeded)
         return .zero
+    }
+
+    /// Whether the log is being archived, and is too short to be worth a snapshot.
+    private func logSuffices(through goal: AppliedEntry) async throws -> Bool {
+        let reading = cluster.reading
+        guard let deferral = configuration.deferral, !reading.isStuck, reading.last ?? .zero >= goal.index else {
+            return false
+        }
+        return try await database.reading { [id = cluster.id] database in
+            try !database.end(of: id).isContradicted(by: goal)
+                && database.backlog(of: id).map { deferral.allows($0) } ?? false
+        }
     }
 
     /// Waits until the log is read through `index`, because a member removes entries when it takes a snapshot.
@@ -140,7 +157,7 @@ extension ClusterFollower {
                 "archived a snapshot",
                 metadata: [
                     "snapshot": "\(number)", "index": "\(snapshot.logIndex)",
-                    "bytes": "\(snapshot.fileBytes + snapshot.entryBytes)",
+                    "bytes": "\(snapshot.bytes)",
                     "stored": "\(snapshot.storedBytes)", "server": "\(server.id)",
                 ])
         }

@@ -13,7 +13,9 @@ struct ClusterFollower: Sendable {
     let database: ArchiveDatabase
     let configuration: ArchiverConfiguration
     let counters: ArchiverCounters
+    /// For reading snapshots, and for reading logs that are behind.
     let limiters: NodeLimiters
+    let logLimiters: NodeLimiters
     /// Signalled for each new snapshot in the archive.
     let newSnapshots: WakeSignal
     let logger: Logger

@@ -1,6 +1,8 @@
 import FlotillaClient
+import FlotillaCommandLine
 import FlotillaWire
 import Foundation
+import NIOCore
 
 /// What all nodes say about all their servers at one moment.
 ///
@@ -14,15 +16,19 @@ struct FleetSurvey: Sendable {
     /// The nodes that have answered.
     var answered: Set<NodeName>
     var silent: [SilentNode]
+    /// The known clusters that are gone, and whose deletion a node confirms. Absence alone may be a loss.
+    var deleted: [ClusterID] = []
 
     /// Asks the nodes.
     ///
     /// - Parameters:
     ///   - names: the clusters that matter; `nil` for all.
+    ///   - known: the clusters that were found before, and are not known to be deleted.
     ///   - previous: returns the previous survey's mark for a cluster.
     /// - Throws: `FlotillaError` if no node answers.
     static func take(
-        with client: FlotillaClient, of names: Set<ClusterName>?, previous: (ClusterID) -> LogMark?
+        with client: FlotillaClient, of names: Set<ClusterName>?, known: [ClusterView],
+        previous: (ClusterID) -> LogMark?
     ) async throws -> FleetSurvey {
         let time = Date.now
         let list = try await client.clusterList(timeout: timeout)
@@ -42,7 +48,26 @@ struct FleetSurvey: Sendable {
             let ordered = reports.sorted { $0.place.id < $1.place.id }
             return ClusterView(cluster, reports: ordered, at: time, previous: previous(cluster.id))
         }
-        return FleetSurvey(clusters: views, answered: list.nodes, silent: list.silent)
+        let found = Set(views.map(\.id))
+        let deleted = try await deleted(
+            among: known.filter { !found.contains($0.id) }, asking: nodes.filter { list.nodes.contains($0.name) },
+            client)
+        return FleetSurvey(clusters: views, answered: list.nodes, silent: list.silent, deleted: deleted)
+    }
+
+    private static func deleted(
+        among absent: [ClusterView], asking nodes: [Hello.Node], _ client: FlotillaClient
+    ) async throws -> [ClusterID] {
+        let deadline = NIODeadline.now() + TimeAmount(timeout)
+        return try await inParallel(absent) { view -> ClusterID? in
+            for node in nodes where view.nodes.contains(node.name) {
+                // A node that fails now is asked again in the next survey.
+                let knows = try? await client.knowsDeletion(
+                    of: view.id, named: view.name, at: node.address, by: deadline)
+                if knows == true { return view.id }
+            }
+            return nil
+        }.compactMap { $0 }
     }
 
     /// Nodes before release 0.3 list clusters only. Their overviews have the rest.

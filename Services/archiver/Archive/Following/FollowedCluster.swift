@@ -7,7 +7,7 @@ import Synchronization
 final class FollowedCluster: Sendable {
     /// When the archive was last known to have everything that the cluster had committed.
     struct Freshness: Equatable {
-        /// In a snapshot.
+        /// In a snapshot, or in a log behind it that is too short for another.
         var snapshot: Date
         /// In a snapshot or in the log.
         var log: Date
@@ -85,6 +85,11 @@ final class FollowedCluster: Sendable {
     /// Notes that the archive has a snapshot that includes the mark's entry.
     func noteSnapshot(at mark: LogMark) {
         state.withLock { $0.freshness.snapshot = max($0.freshness.snapshot, mark.time) }
+    }
+
+    /// Notes that no snapshot is needed yet. The last one is as fresh as the log behind it.
+    func noteDeferredSnapshot() {
+        state.withLock { $0.freshness.snapshot = max($0.freshness.snapshot, $0.freshness.log) }
     }
 
     /// The log can only go on after a snapshot that includes this entry.

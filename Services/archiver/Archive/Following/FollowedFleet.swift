@@ -17,6 +17,8 @@ struct FollowedFleet {
     private var unseen: Set<ClusterID> = []
     /// The nodes of each cluster that the archive expects.
     private var expected: [ClusterID: [NodeName]] = [:]
+    /// The clusters whose deletion the archive has recorded.
+    private var deleted: Set<ClusterID> = []
     private var register = ClusterRegister()
     /// When each cluster last had a confirmed leader, or was first seen.
     private var confirmed: [ClusterID: Date] = [:]
@@ -32,6 +34,9 @@ struct FollowedFleet {
     }
 
     var count: Int { clusters.count }
+
+    /// The clusters that are not known to be deleted.
+    var undeleted: [ClusterView] { clusters.values.filter { !deleted.contains($0.id) }.map(\.view) }
 
     /// The mark that the last survey has found for a cluster.
     func mark(of cluster: ClusterID) -> LogMark? { clusters[cluster]?.view.mark }
@@ -84,12 +89,14 @@ struct FollowedFleet {
             if let mark = cluster.update(view, archived: end) { reached.append((view.id, mark)) }
         }
         let found = Set(survey.clusters.map(\.id))
+        deleted.subtract(found)
         for (id, cluster) in clusters where !found.contains(id) { cluster.noteAbsence() }
         for id in register.update(survey.clusters, from: survey.answered, isComplete: survey.silent.isEmpty) {
             retire(id)
         }
         troubles += publish(survey, now: now)
         do {
+            try await recordDeletion(of: survey.deleted, at: now)
             try await recordExpected()
             try await database.writing { [reached] in try $0.cover(reached) }
         } catch {
@@ -102,8 +109,16 @@ struct FollowedFleet {
         return new
     }
 
+    private mutating func recordDeletion(of gone: [ClusterID], at now: Date) async throws {
+        guard !gone.isEmpty else { return }
+        try await database.writing {
+            try $0.noteDeletion(of: gone.map(\.description), at: now.milliseconds * 1_000_000)
+        }
+        deleted.formUnion(gone.filter { clusters[$0] != nil })
+    }
+
     private mutating func recordExpected() async throws {
-        let views = present.map(\.view)
+        let views = present.map(\.view).filter { !deleted.contains($0.id) }
         let nodes = Dictionary(views.map { ($0.id, $0.nodes) }) { first, _ in first }
         let (changed, gone) = (views.filter { expected[$0.id] != $0.nodes }, expected.keys.filter { nodes[$0] == nil })
         try await database.writing { try $0.expect(changed, without: gone) }
@@ -113,6 +128,7 @@ struct FollowedFleet {
     private mutating func retire(_ id: ClusterID) {
         guard let cluster = clusters.removeValue(forKey: id) else { return }
         confirmed[id] = nil
+        deleted.remove(id)
         cluster.wakeSignal.retire()
         guard unseen.remove(id) == nil else { return }
         logger.info(

@@ -8,12 +8,18 @@ struct LogArchiver {
     /// How long entries are collected at most before they are written to the archive.
     private static let gathering = Duration.seconds(2)
     private static let patience = Duration.seconds(20)
+    /// How many bytes all clusters together collect at most.
+    private static let gatheredBytes = 32 << 20
 
     let client: FlotillaClient
     let database: ArchiveDatabase
     let cluster: ClusterName
     let id: ClusterID
     let level: Int
+    /// Limits how many clusters hold long answers of the server's node at a time.
+    let catchingUp: ConcurrencyLimiter
+    /// How many clusters share the memory for collected entries.
+    let clusterCount: @Sendable () -> Int
 
     /// How a run ended.
     enum End: Equatable {
@@ -36,64 +42,88 @@ struct LogArchiver {
         from server: ServerPlace, after start: LogIndex, read noteRead: (LogIndex) -> Void, archived: (Int) -> Void
     ) async throws -> End {
         var gathered = Gathered(last: try await end(after: start))
-        var readAlready: LogRead?
-        do throws(any Error) {
-            let last = gathered.last
-            gathered.isChecked = try await checkHistory(at: server) { if $0 == last { readAlready = $1 } }
-        } catch let error as FlotillaError {
-            return .lost(error)
-        }
+        var stage = Stage.starting
         while true {
             try Task.checkCancellation()
             noteRead(gathered.last)
-            let read: LogRead
+            func next() async throws -> Stage { try await step(from: server, stage, &gathered, after: start, archived) }
             do throws(any Error) {
-                read =
-                    if let rest = readAlready.take() { rest } else {
-                        try await client.readLog(from: gathered.last.next, of: server, patience: gathered.patience)
-                    }
+                stage = try await stage == .level ? next() : catchingUp.run(next)
             } catch let error as FlotillaError {
-                try await flush(&gathered, after: start, archived)
-                return .lost(error)
+                stage = .ended(.lost(error))
             }
-            guard read.first <= gathered.last.next else {
-                try await flush(&gathered, after: start, archived)
-                return .gap(before: read.first)
-            }
-            if let stretch = try EntryRange.verify(read.entries, "the log of \(server.id)") {
-                guard stretch.first == gathered.last.next else {
-                    throw ArchiveError(
-                        .badSource, "the log of \(server.id): entry \(stretch.first) has come after \(gathered.last)")
-                }
-                if !gathered.isChecked {
-                    // The server's log was shorter than the archived one. Now it has the last archived index, but
-                    // perhaps with a different entry.
-                    do throws(any Error) {
-                        _ = try await checkHistory(at: server)
-                    } catch let error as FlotillaError {
-                        return .lost(error)
-                    }
-                    gathered.isChecked = true
-                }
-                if gathered.bytes.readableBytes + read.entries.readableBytes > Zlib.pieceBytes {
-                    guard try await flush(&gathered, after: start, archived) else { continue }
-                }
-                gathered.add(read.entries, through: stretch.last)
-            }
-            if read.entries.readableBytes == 0, gathered.bytes.readableBytes == 0 { return .quiet }
-            if gathered.isDue { try await flush(&gathered, after: start, archived) }
+            guard case .ended(let end) = stage else { continue }
+            try await flush(&gathered, after: start, archived)
+            return end
         }
+    }
+
+    /// What the next read may bring.
+    private enum Stage: Equatable {
+        /// Nothing was read yet.
+        case starting
+        /// The server has more entries, so the answer may be long.
+        case behind
+        /// All entries were read a moment ago, so the read waits for new ones.
+        case level
+        case ended(End)
+    }
+
+    /// Reads once, and archives what is due.
+    private func step(
+        from server: ServerPlace, _ stage: Stage, _ gathered: inout Gathered, after start: LogIndex,
+        _ archived: (Int) -> Void
+    ) async throws -> Stage {
+        try Task.checkCancellation()
+        var readAlready: LogRead?
+        if stage == .starting {
+            let last = gathered.last
+            gathered.isChecked = try await checkHistory(at: server) { if $0 == last { readAlready = $1 } }
+        }
+        let patience = stage == .level ? gathered.patience : .zero
+        let read =
+            if let readAlready { readAlready } else {
+                try await client.readLog(from: gathered.last.next, of: server, patience: patience)
+            }
+        let readAt = ContinuousClock.now
+        guard read.first <= gathered.last.next else { return .ended(.gap(before: read.first)) }
+        let stretch = try EntryRange.verify(read.entries, "the log of \(server.id)")
+        if let stretch {
+            guard stretch.first == gathered.last.next else {
+                throw ArchiveError(
+                    .badSource, "the log of \(server.id): entry \(stretch.first) has come after \(gathered.last)")
+            }
+            if !gathered.isChecked {
+                // The server's log was shorter than the archived one. Now it has the last archived index, but
+                // perhaps with a different entry.
+                _ = try await checkHistory(at: server)
+                gathered.isChecked = true
+            }
+            if gathered.bytes.readableBytes + read.entries.readableBytes > Zlib.pieceBytes {
+                guard try await flush(&gathered, after: start, archived) else { return .behind }
+            }
+            gathered.add(read.entries, through: stretch.last)
+        } else if stage == .level, gathered.bytes.readableBytes == 0 {
+            return .ended(.quiet)
+        }
+        let limit = min(Zlib.pieceBytes, Self.gatheredBytes / max(1, clusterCount()))
+        if gathered.isDue(limit: limit) { try await flush(&gathered, after: start, archived) }
+        // While a slow disk was waited for, the log may have grown a lot.
+        let hasMore = stretch != nil && gathered.last < read.committed || .now - readAt > .seconds(1)
+        return hasMore ? .behind : .level
     }
 
     /// Checks that the last archived entry has the same term on the server. It differs only if someone has forced one
     /// member to go on alone. The server's later entries then belong to a different history.
     ///
-    /// - Parameter more: gets that entry's index, and the later entries if any came with it.
+    /// - Parameter more: gets that entry's index, and the later entries that came with it.
     /// - Returns: whether nothing is left to compare; `false` if the server does not have the entry.
     private func checkHistory(
         at server: ServerPlace, more: (LogIndex, LogRead) -> Void = { _, _ in }
     ) async throws -> Bool {
-        guard let archived = try await database.reading({ [id] in try $0.lastLog(of: id) }) else { return true }
+        guard let archived = try await database.reading({ [id] in try $0.lastLog(of: id.description) }) else {
+            return true
+        }
         let last = LogIndex(UInt64(clamping: archived.lastIndex))
         let read = try await client.readLog(from: last, of: server, patience: .zero)
         var rest = read.entries
@@ -101,9 +131,7 @@ struct LogArchiver {
             return false
         }
         guard header.term.rawValue != UInt64(clamping: archived.lastTerm) else {
-            if rest.readableBytes > 0 {
-                more(last, LogRead(first: read.first, committed: read.committed, entries: rest))
-            }
+            more(last, LogRead(first: read.first, committed: read.committed, entries: rest))
             return true
         }
         throw ArchiveError(
@@ -138,9 +166,8 @@ struct LogArchiver {
             bytes.readableBytes == 0 ? LogArchiver.patience : max(.zero, began + LogArchiver.gathering - .now)
         }
 
-        var isDue: Bool {
-            bytes.readableBytes >= Zlib.pieceBytes
-                || (bytes.readableBytes > 0 && began + LogArchiver.gathering <= .now)
+        func isDue(limit: Int) -> Bool {
+            bytes.readableBytes > 0 && (bytes.readableBytes >= limit || began + LogArchiver.gathering <= .now)
         }
     }
 

@@ -3,10 +3,10 @@ import Foundation
 import Logging
 import ServiceLifecycle
 
-/// Runs the operator's command to copy the newest snapshots off this machine.
+/// Runs the operator's command to copy the newest backups off this machine.
 ///
-/// Each copy is an archive with one snapshot, and is made as soon as that is archived. After a start the newest snapshot of
-/// each running cluster is copied once more, since the command may be a new one.
+/// A snapshot is copied as soon as it is archived. While the next one is deferred, the new log is copied in each interval.
+/// After a start the newest snapshot of each running cluster is copied once more, since the command may be a new one.
 actor SnapshotCopier: Service {
     /// How often it looks for snapshots that another archiver has added.
     private static let lookAround = Duration.seconds(5)
@@ -15,6 +15,7 @@ actor SnapshotCopier: Service {
     private let database: ArchiveDatabase
     private let path: String
     private let command: ShellCommand
+    private let logInterval: Duration?
     private let counters: ArchiverCounters
     private let newSnapshots: WakeSignal
     private let logger: Logger
@@ -28,14 +29,16 @@ actor SnapshotCopier: Service {
     /// - Parameters:
     ///   - command: what the shell runs for each copy.
     ///   - path: where the archive is.
+    ///   - logInterval: how long entries wait for their copy at most; `nil` for no copies of logs.
     ///   - newSnapshots: signalled when a snapshot has been archived.
     init(
-        _ command: String, of database: ArchiveDatabase, at path: String, counters: ArchiverCounters,
-        newSnapshots: WakeSignal, logger: Logger
+        _ command: String, of database: ArchiveDatabase, at path: String, logInterval: Duration? = nil,
+        counters: ArchiverCounters, newSnapshots: WakeSignal, logger: Logger
     ) {
         self.command = ShellCommand(text: command)
         self.database = database
         self.path = path
+        self.logInterval = logInterval
         self.counters = counters
         self.newSnapshots = newSnapshots
         self.logger = logger
@@ -67,27 +70,45 @@ actor SnapshotCopier: Service {
         }
     }
 
-    /// Copies the newest snapshot of each cluster that lacks a copy of it.
+    /// Makes the copies that are due, one for each cluster.
     ///
     /// - Throws: at the first failure. The next call tries the other clusters first.
-    func copyNewest() async throws {
+    func copyNewest(now: Date = .now) async throws {
         // If another archiver holds the directory, it makes the copies. This one takes over when that one stops.
         guard let directory = try CopyDirectory(beside: path) else { return setWaiting([:]) }
         let running = Set(counters.now.clusters.filter { !$0.view.sources.isEmpty }.map(\.id.description))
-        let due = try await database.reading { try $0.copyStates() }.filter { state in
-            state.newest != copied[state.clusterID]
-                && (state.newest != state.copied || running.contains(state.clusterID) && copied[state.clusterID] == nil)
+        let due = try await database.reading { try $0.copyStates() }.compactMap {
+            need(of: $0, isRunning: running.contains($0.clusterID), at: now)
         }
-        setWaiting(
-            Dictionary(due.map { ($0.clusterID, waiting[$0.clusterID] ?? $0.waitsSince ?? .now) }) { first, _ in first }
-        )
-        for cluster in due.map(\.clusterID).sorted(by: { failed[$0] ?? .distantPast < failed[$1] ?? .distantPast }) {
+        setWaiting(Dictionary(due.map { ($0.cluster, waiting[$0.cluster] ?? $0.since) }) { first, _ in first })
+        for need in due.sorted(by: { failed[$0.cluster] ?? .distantPast < failed[$1.cluster] ?? .distantPast }) {
             try Task.checkCancellation()
-            failed[cluster] = .now
+            failed[need.cluster] = .now
             defer { try? directory.clear() }
-            try await copyNewest(of: cluster, to: directory.makePlace())
-            failed[cluster] = nil
+            try await copy(need, to: directory.makePlace())
+            failed[need.cluster] = nil
         }
+    }
+
+    /// A cluster that waits for a copy.
+    private struct Need {
+        var cluster: String
+        var since: Date
+        var isOfLog = false
+    }
+
+    private func need(of state: ArchiveDatabase.CopyState, isRunning: Bool, at now: Date) -> Need? {
+        func date(_ milliseconds: Int64) -> Date { Date(timeIntervalSince1970: Double(milliseconds) / 1_000) }
+        let own = copied[state.clusterID]
+        let lacksSnapshot = state.newest != own && (state.newest != state.copied || isRunning && own == nil)
+        if lacksSnapshot || state.isDeletionCopied == false {
+            return Need(cluster: state.clusterID, since: state.uncopiedAt.map(date) ?? now)
+        }
+        // A little early, since entries wait for the archive and for this check too.
+        guard let logInterval, let due = state.uncopiedLogAt.map({ date($0) + logInterval / .seconds(1) * 0.9 }),
+            due <= now
+        else { return nil }
+        return Need(cluster: state.clusterID, since: due, isOfLog: true)
     }
 
     private func setWaiting(_ clusters: [String: Date]) {
@@ -95,30 +116,29 @@ actor SnapshotCopier: Service {
         counters.update { $0.copyWaitsSince = clusters.values.min() }
     }
 
-    /// Makes a copy of a cluster's newest snapshot, and has the command take it away.
-    private func copyNewest(of cluster: String, to file: String) async throws {
-        let (snapshot, name) = try await makeCopy(of: cluster, to: file)
+    /// Makes a copy, and has the command take it away.
+    private func copy(_ need: Need, to file: String) async throws {
+        let copy = try await makeCopy(need, to: file)
         let status = try await command.run(with: [
-            "FLOTILLA_COPY_FILE": file, "FLOTILLA_COPY_NAME": name, "FLOTILLA_COPY_CLUSTER": snapshot.cluster,
-            "FLOTILLA_COPY_CLUSTER_ID": cluster,
+            "FLOTILLA_COPY_FILE": file, "FLOTILLA_COPY_NAME": copy.name,
+            "FLOTILLA_COPY_CLUSTER": copy.snapshot.cluster + copy.suffix,
+            "FLOTILLA_COPY_CLUSTER_ID": need.cluster + copy.suffix,
         ])
-        guard status == 0 else { throw CopyError(name: name, status: status) }
-        copied[cluster] = snapshot.number
-        setWaiting(waiting.filter { $0.key != cluster })
+        guard status == 0 else { throw CopyError(name: copy.name, status: status) }
+        if copy.kind != .log { copied[need.cluster] = copy.snapshot.number }
+        setWaiting(waiting.filter { $0.key != need.cluster })
         counters.update { $0.copies += 1 }
-        logger.info("a copy was taken away", metadata: ["name": "\(name)"])
-        try await database.writing { try $0.noteCopy(of: snapshot) }
+        logger.info("a copy was taken away", metadata: ["name": "\(copy.name)"])
+        try await database.writing { try $0.note(copy) }
     }
 
-    private func makeCopy(of cluster: String, to file: String) async throws -> (ArchivedSnapshot, name: String) {
-        // A read-only view, so that pruning can't remove the snapshot while it is copied.
+    private func makeCopy(_ need: Need, to file: String) async throws -> ArchiveCopy {
+        // A read-only view, so that pruning can't remove anything while it is copied.
         let source = try await database.reading { [path] _ in try ArchiveDatabase(path: path, for: .reading) }
         defer { try? source.close() }
-        guard let (snapshot, hasNamesake) = try await source.reading({ try $0.newestSnapshot(of: cluster) }) else {
-            throw ArchiveError(.notFound, "the archive has no snapshot of the cluster \(cluster)")
-        }
-        try await ArchiveDatabase.make(at: file, of: snapshot, in: source)
-        return (snapshot, snapshot.copyName(withIdentity: hasNamesake))
+        let copy = try await source.reading { try $0.nextCopy(of: need.cluster, isOfLog: need.isOfLog) }
+        try await copy.write(to: file, from: source)
+        return copy
     }
 }
 
@@ -127,16 +147,4 @@ struct CopyError: Error, CustomStringConvertible {
     let name: String
     let status: Int32
     var description: String { "the copy command has ended with status \(status) for \(name)" }
-}
-
-extension ArchivedSnapshot {
-    /// What a copy is called: `CLUSTER/TIME-INDEX.sqlite`. The names of a cluster's copies sort by time.
-    ///
-    /// - Parameter withIdentity: whether the cluster's identity follows the index, since another cluster has the same name.
-    func copyName(withIdentity: Bool) -> String {
-        let date = Date(timeIntervalSince1970: Double(time) / 1e9)
-        let moment = date.formatted(
-            Date.ISO8601FormatStyle(dateSeparator: .omitted, dateTimeSeparator: .standard, timeSeparator: .omitted))
-        return "\(cluster)/\(moment)-\(logIndex)\(withIdentity ? "-\(clusterID)" : "").sqlite"
-    }
 }

@@ -11,6 +11,8 @@ struct LogRewriter {
     private(set) var last: (index: LogIndex, term: Term, time: UInt64)
     /// Whether the target or the end of the old cluster has been reached.
     private(set) var isAtEnd = false
+    /// The old cluster's last change of members among the returned entries.
+    private(set) var configuration: ClusterConfiguration?
     /// How many of the returned entries are not from the old log.
     private var added: UInt64 = 0
 
@@ -47,7 +49,13 @@ struct LogRewriter {
             }
             last = (header.index, header.term, header.time)
             switch header.kind {
-            case .configuration: written.writeEntry(.noop, noopBody, at: last.index, last.term, time: last.time)
+            case .configuration:
+                var body = bytes
+                body.moveReaderIndex(forwardBy: EntryHeader.byteCount)
+                var reader = WireReader(body)
+                // One of a later release may be unreadable. The state does not depend on it.
+                configuration = (try? ClusterConfiguration(whole: &reader)) ?? configuration
+                written.writeEntry(.noop, noopBody, at: last.index, last.term, time: last.time)
             case .noop:
                 if let number: UInt32 = bytes.getInteger(
                     at: bytes.readerIndex + EntryHeader.byteCount, endianness: .little)

@@ -11,7 +11,7 @@ import NIOCore
 /// after it. A final entry makes that server a voter. The other nodes' members then join as they would join any
 /// cluster.
 struct Restoration {
-    /// How many bytes of a snapshot's file one frame takes.
+    /// How many bytes of a snapshot's file or of the log one frame takes.
     private static let partBytes = 1 << 20
     /// How long a node may take for one answer.
     private static let patience = Duration.seconds(60)
@@ -22,9 +22,14 @@ struct Restoration {
     let nodes: [NodeName]
     /// Whether a tree gets a floor for its revisions too, which drops its history.
     var raisesRevision = false
-    /// Reports progress.
+    var point = RestorePoint.chosenSingly
+    /// Whether each step is reported, and not only long waits.
+    var reportsSteps = true
     let report: (String) -> Void
     private var retrying: Retrying { Retrying(report: report) }
+    private var members: RestoredMembers { RestoredMembers(client: client, name: name, step: step, report: report) }
+
+    private func step(_ text: String) { if reportsSteps { report(text) } }
 
     /// The last entry of the old cluster that is in the new one, and the leader's clock in it.
     typealias End = (index: LogIndex, time: UInt64)
@@ -34,24 +39,34 @@ struct Restoration {
     /// - Throws: `ArchiveError` or `FlotillaError` before anything is created. After that, `RestoreFailure`, which says
     ///   what remains on the nodes.
     func run() async throws -> End {
-        try await checkNodes()
-        let hasFloors = try await checkFloors()
-        report("verifying \(source.label)")
-        let snapshot = try await source.snapshot == nil ? nil : source.readSnapshot { _, _ in }
-        var rewriter = LogRewriter(
-            after: snapshot.map { ($0.metadata.index, $0.metadata.term, $0.metadata.time) } ?? (.zero, .zero, 0),
-            version: snapshot?.metadata.machineVersion ?? MachineVersion(0), to: source.target)
-        var trial = rewriter
-        try await source.readLog { stretch in
-            _ = try trial.rewrite(stretch)
-            return !trial.isAtEnd
+        let site = try await RestoreSite(client, nodes: nodes, leaders: [nodes[0]], raisesRevision: raisesRevision)
+        step("verifying \(source.label)")
+        let verified = try await VerifiedSource(source)
+        // Nodes check the name themselves, unless they have an earlier release.
+        let list = try await client.clusterList(timeout: .seconds(10))
+        guard !list.clusters.contains(where: { $0.name == name && list.presence(of: $0.id) != .lost }) else {
+            throw FlotillaError(.clusterExists, "there is a cluster named \(name)")
         }
-        let (member, cluster, address) = try await drawIdentities()
-        let place = ServerPlace(id: member.id, uid: member.uid, address: address)
+        let end = try await startFirstMember(of: verified, at: site)
+        try await members.add(on: nodes)
+        return end
+    }
+
+    /// Makes the cluster with its first member, and returns once that leads.
+    ///
+    /// - Throws: `RestoreFailure`.
+    func startFirstMember(of verified: VerifiedSource, at site: RestoreSite) async throws -> End {
+        let (node, cluster) = (try site.node(named: nodes[0]), ClusterID(restoredFrom: source.identity, to: point))
+        var generator = SystemRandomNumberGenerator()
+        let member = Member(
+            id: ServerID(cluster: name, node: node.name), uid: .random(using: &generator), nodeID: node.id,
+            address: node.address, role: .nonVoter)
+        var rewriter = verified.rewriter
+        let place = ServerPlace(id: member.id, uid: member.uid, address: node.address)
         do {
             try await make(place, cluster)
-            try await fill(place, member, of: cluster, snapshot, &rewriter)
-            if hasFloors, source.machine != Tree.registryName || raisesRevision {
+            try await fill(place, member, of: cluster, verified.snapshot, &rewriter)
+            if site.hasFloors, source.machine != Tree.registryName || raisesRevision {
                 try await append(rewriter.noop(floor: Self.floor), through: rewriter.last.index, to: place)
             }
         } catch {
@@ -60,16 +75,15 @@ struct Restoration {
         // From here on the server may lead and accept writes, so it is never deleted, whatever fails.
         do {
             try await end(
-                place, member, rewriter, intent: hasFloors ? Intent(voters: nodes.count, isManaged: false) : nil)
+                place, member, rewriter, intent: site.hasFloors ? Intent(voters: nodes.count, isManaged: false) : nil)
         } catch {
             throw RestoreFailure(
                 cause: error,
                 advice: """
                     \(place.id) stays. It has all data, but may lack its vote. If `flotilla cluster list` shows a leader of \
-                    \(name), \(advice(toAdd: nodes.dropFirst())). If not, \(advice(toDelete: place))
+                    \(name), \(members.advice(toAdd: nodes.dropFirst())). If not, \(advice(toDelete: place))
                     """)
         }
-        try await addOthers()
         return (rewriter.lastOfOld, rewriter.last.time)
     }
 
@@ -77,53 +91,15 @@ struct Restoration {
         "run `flotilla server delete \(place.id)`, and restore again."
     }
 
-    private func advice(toAdd missing: ArraySlice<NodeName>) -> String {
-        let commands = missing.map { "`flotilla member add \(name)@\($0)`" }
-        return missing.isEmpty
-            ? "nothing is left to do" : "add the members that it lacks: \(commands.joined(separator: ", "))"
-    }
-
-    /// Checks, before anything is created, that every target node answers and that the first node knows the others.
-    private func checkNodes() async throws {
-        var known: Set<NodeName> = []
-        for (position, node) in nodes.enumerated() {
-            do {
-                let overview = try await client.overview(of: node, timeout: .seconds(10))
-                if position == 0 { known = Set(overview.peers.map(\.name) + [node]) }
-            } catch let error as FlotillaError {
-                throw FlotillaError(error.code, "nothing was restored: node \(node) does not answer: \(error.message)")
-            }
-            // The first node's member adds the others.
-            guard known.contains(node) else {
-                throw FlotillaError(
-                    .unreachable,
-                    "nothing was restored: node \(nodes[0]) does not know node \(node); see in their logs why they are apart"
-                )
-            }
-        }
-    }
-
     /// The time in microseconds. The old cluster may have given out any number after the backup, but none as high as this.
-    private static var floor: UInt64 { UInt64(max(0, Date().timeIntervalSince1970 * 1_000_000)) }
-
-    /// Whether all nodes know floors for numbers.
-    private func checkFloors() async throws -> Bool {
-        let roster = try await client.roster(timeout: .seconds(10))
-        let hasFloors = nodes.allSatisfy { roster?.currentDisk(of: $0)?.level ?? .original >= .healing }
-        guard hasFloors || !raisesRevision else {
-            throw FlotillaError(
-                .unsupported,
-                "nothing was restored: --raise needs the upgrade of all nodes to be finished (flotilla upgrade finish)")
-        }
-        return hasFloors
-    }
+    static var floor: UInt64 { UInt64(max(0, Date().timeIntervalSince1970 * 1_000_000)) }
 
     /// Deletes the partly restored server. It matches by UID, because another server may have taken the name meanwhile.
     private func delete(_ place: ServerPlace, after cause: any Error) async -> RestoreFailure {
         do {
             let servers = try await client.overview(at: place.address, timeout: .seconds(10)).servers
             if servers.contains(where: { $0.uid == place.uid }) {
-                report("deleting \(place.id), which has not all of it")
+                step("deleting \(place.id), which has not all of it")
                 try await client.deleteServer(place.id, uid: place.uid, timeout: .seconds(30))
             }
             return RestoreFailure(
@@ -141,27 +117,11 @@ struct Restoration {
 
     // MARK: The first member
 
-    /// Picks random identities for the new cluster and its first member.
-    private func drawIdentities() async throws -> (Member, ClusterID, NodeAddress) {
-        // Nodes check the name themselves, unless they have an earlier release.
-        let list = try await client.clusterList(timeout: .seconds(10))
-        guard !list.clusters.contains(where: { $0.name == name && list.presence(of: $0.id) != .lost }) else {
-            throw FlotillaError(.clusterExists, "there is a cluster named \(name)")
-        }
-        let address = try await address(of: nodes[0])
-        let node = try await client.overview(at: address, timeout: .seconds(10)).node
-        var generator = SystemRandomNumberGenerator()
-        let member = Member(
-            id: ServerID(cluster: name, node: node.name), uid: .random(using: &generator), nodeID: node.id,
-            address: node.address, role: .nonVoter)
-        return (member, .random(using: &generator), address)
-    }
-
     private func make(_ place: ServerPlace, _ cluster: ClusterID) async throws {
         let request = ArchiveRequest.RestoreServer(
             cluster: cluster, name: name, uid: place.uid, machine: source.machine,
             machineConfiguration: settings(), timeoutMilliseconds: 0)
-        report("making \(place.id)")
+        step("making \(place.id)")
         try await retrying.run("\(place.id) to be made") {
             try await client.restoreServer(request, at: place.address, timeout: .seconds(10))
         }
@@ -171,21 +131,16 @@ struct Restoration {
     /// any number after the backup. The floor is the time in microseconds, which rises faster than tokens do.
     private func settings() -> ByteBuffer {
         if source.machine == Tree.registryName, !raisesRevision {
-            report(
+            step(
                 "the tree goes on at its archived revision; `restore --raise` or `flotilla history --raise` keeps revisions from being used twice"
             )
         }
         guard source.machine == Locks.registryName else { return source.machineConfiguration }
         let floor = LogIndex(Self.floor)
-        report("tokens of locks begin at \(floor), if the cluster runs version 1 of the machine")
+        step("tokens of locks begin at \(floor), if the cluster runs version 1 of the machine")
         var bytes = ByteBuffer()
         Locks.Settings(tokenFloor: floor).encode(into: &bytes)
         return bytes
-    }
-
-    private func address(of node: NodeName) async throws -> NodeAddress {
-        let overview = try await client.overview(of: node, timeout: .seconds(10))
-        return overview.node.address
     }
 
     /// Sends the first member the snapshot and the log, but not its vote.
@@ -194,15 +149,20 @@ struct Restoration {
         _ snapshot: (metadata: SnapshotMetadata, state: SnapshotVerifier.State)?, _ rewriter: inout LogRewriter
     ) async throws {
         if let snapshot { try await upload(to: place, SnapshotUpload(snapshot.metadata, of: cluster, on: member)) }
-        var log = rewriter
+        var (log, unsent) = (rewriter, ByteBuffer())
+        func send(through last: LogIndex) async throws {
+            guard unsent.readableBytes > 0 else { return }
+            step("entries through \(last)")
+            try await append(exchange(&unsent, with: ByteBuffer()), through: last, to: place)
+        }
+        // Each request waits for the disk, and a day of rare writes is thousands of short stretches.
         try await source.readLog { stretch in
-            let entries = try log.rewrite(stretch)
-            if entries.readableBytes > 0 {
-                report("entries through \(log.last.index)")
-                try await append(entries, through: log.last.index, to: place)
-            }
+            let (before, entries) = (log.last.index, try log.rewrite(stretch))
+            if unsent.readableBytes + entries.readableBytes > Self.partBytes { try await send(through: before) }
+            unsent.writeImmutableBuffer(entries)
             return !log.isAtEnd
         }
+        try await send(through: log.last.index)
         rewriter = log
         guard let snapshot, rewriter.last.index == snapshot.metadata.index else { return }
         // Compare before the server leads. A leader's state may change by itself: timers, sessions, versions.
@@ -248,7 +208,7 @@ struct Restoration {
 
     /// Sends the snapshot. A node drops a partial snapshot if its disk is full or it restarts; then all is sent again.
     private func upload(to place: ServerPlace, _ start: SnapshotUpload) async throws {
-        report("sending \(source.label) to \(place.id)")
+        step("sending \(source.label) to \(place.id)")
         try await retrying.run("\(place.id) to take in the snapshot") { try await uploadOnce(to: place, start) }
     }
 
@@ -289,7 +249,7 @@ struct Restoration {
 
     /// Has the new server write a snapshot, and compares that with what was archived.
     private func compare(_ place: ServerPlace, _ expected: SnapshotVerifier.State) async throws {
-        report("comparing \(place.id) with \(source.label)")
+        step("comparing \(place.id) with \(source.label)")
         // If the request times out, the server still writes the snapshot, and the request is repeated.
         try await retrying.run("a snapshot of \(place.id)") {
             try await client.takeSnapshot(of: place, timeout: Self.patience)
@@ -299,47 +259,6 @@ struct Restoration {
             throw ArchiveError(
                 .different,
                 "the state of \(place.id) is not that of \(source.label): \(found) instead of \(expected)")
-        }
-    }
-
-    private func add(_ node: NodeName, to cluster: ClusterClient<Counter>) async throws -> MemberChanged {
-        let giveUp = ContinuousClock.now + Self.patience
-        while true {
-            // The previous member's promotion to voter may not be committed yet.
-            do { return try await cluster.addMember(on: node, timeout: Self.patience) } catch let error as FlotillaError
-                where error.code == .clusterChangeNotPermitted && ContinuousClock.now < giveUp
-            { try await Task.sleep(for: .milliseconds(50)) }
-        }
-    }
-
-    /// Waits up to ten minutes for a member to become a voter, and reports every ten seconds.
-    private func waitForVote(
-        of member: ServerUID, on node: NodeName, in cluster: ClusterClient<Counter>
-    ) async throws {
-        let giveUp = ContinuousClock.now + .seconds(600)
-        while true {
-            do { return try await cluster.waitForVote(of: member, timeout: .seconds(10)) } catch let error
-                as FlotillaError where error.code == .notUpToDate && ContinuousClock.now < giveUp
-            { report("waiting for \(name)@\(node) to get the log") }
-        }
-    }
-
-    private func addOthers() async throws {
-        let cluster = client.cluster(name, of: Counter.self)
-        for (position, node) in nodes.enumerated().dropFirst() {
-            report("adding \(name)@\(node)")
-            do {
-                let added = try await add(node, to: cluster)
-                try await waitForVote(of: added.member, on: node, in: cluster)
-            } catch {
-                let voters = nodes[..<position].map(\.description).joined(separator: ", ")
-                throw RestoreFailure(
-                    cause: error,
-                    advice: """
-                        Cluster \(name) stays. It has all data, and voters on \(voters). Don't restore it again. See \
-                        `flotilla member list --cluster \(name)`, and \(advice(toAdd: nodes[position...])).
-                        """)
-            }
         }
     }
 }

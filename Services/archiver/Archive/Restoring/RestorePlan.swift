@@ -29,7 +29,7 @@ struct RestorePlan {
     /// - Throws: `ArchiveError` with `notFound`, which says what is missing, or with `invalid` if it is unclear which
     ///   entries existed at the target time.
     init(
-        _ database: ArchiveDatabase, snapshot number: Int64?, of cluster: String?, identity: String? = nil,
+        _ database: any Backups, snapshot number: Int64?, of cluster: String?, identity: String? = nil,
         to target: RestoreTarget
     ) throws {
         self.target = target
@@ -42,8 +42,28 @@ struct RestorePlan {
         if case .time(let moment) = target { try Self.check(moment, database, after: snapshot) }
     }
 
+    /// What an operator may not expect: that later entries are left out, or that the cluster was deleted.
+    func notes(_ backups: any Backups) throws -> [String] {
+        let all = try backups.snapshots(ofOne: snapshot.cluster, identity: snapshot.clusterID)
+        let newest = all.last ?? snapshot
+        var end = (index: newest.logIndex, time: newest.time)
+        if let log = try backups.lastLog(of: snapshot.clusterID), log.follows(newest) {
+            end = (log.lastIndex, log.lastTime)
+        }
+        var notes: [String] = []
+        if target == .snapshot, end.index > snapshot.logIndex {
+            notes.append(
+                "\(end.index &- snapshot.logIndex) later entries of \(snapshot.cluster) are left out, written until "
+                    + "\(TimestampFormat.text(end.time)); --to-index latest restores them too")
+        }
+        if let time = try backups.deletion(after: newest) {
+            notes.append("\(snapshot.cluster) was deleted at \(TimestampFormat.text(time))")
+        }
+        return notes
+    }
+
     private static func base(
-        _ database: ArchiveDatabase, _ number: Int64?, _ cluster: String?, _ identity: String?, _ target: RestoreTarget
+        _ database: any Backups, _ number: Int64?, _ cluster: String?, _ identity: String?, _ target: RestoreTarget
     ) throws -> ArchivedSnapshot {
         if let number {
             let snapshot = try database.snapshot(number)
@@ -73,7 +93,7 @@ struct RestorePlan {
 
     /// Checks that the timestamps of entries show reliably which entries existed at `moment`.
     private static func check(
-        _ moment: UInt64, _ database: ArchiveDatabase, after snapshot: ArchivedSnapshot
+        _ moment: UInt64, _ database: any Backups, after snapshot: ArchivedSnapshot
     ) throws {
         var check = RestoreTimeCheck(moment)
         var matters = true
@@ -86,7 +106,7 @@ struct RestorePlan {
 
     /// Returns the stretches from a snapshot to the target. Throws if there is a gap.
     private static func logs(
-        _ database: ArchiveDatabase, after snapshot: ArchivedSnapshot, to target: RestoreTarget
+        _ database: any Backups, after snapshot: ArchivedSnapshot, to target: RestoreTarget
     ) throws -> [ArchivedLog] {
         func missing(_ last: Int64, _ next: Int64, _ reason: String = "") -> ArchiveError {
             ArchiveError(
@@ -110,6 +130,8 @@ struct RestorePlan {
         case .index(let index):
             guard last >= Int64(index.rawValue) else { throw missing(last, Int64(index.rawValue)) }
         case .time(let moment):
+            // Copies are made only now and then, so they give the last state that they have of that moment or before.
+            guard let database = database as? ArchiveDatabase else { break }
             // Nothing is missing if a later entry is there, or if the cluster is known to have had no further entry.
             let covered = reach.coveredTime(by: try database.coverage(of: snapshot.clusterID)) ?? .min
             guard reach.time <= Int64(clamping: moment), covered < Int64(clamping: moment) else { break }

@@ -8,6 +8,8 @@ protocol RestoreSource {
     var label: String { get }
     /// The name of the old cluster.
     var name: String { get }
+    /// The identity of the old cluster.
+    var identity: ClusterID { get }
     /// The name of the state machine, and its own configuration.
     var machine: String { get }
     var machineConfiguration: ByteBuffer { get }
@@ -29,11 +31,13 @@ protocol RestoreSource {
 
 /// A snapshot in an archive, and the stretches of the log after it.
 struct ArchivedSource: RestoreSource {
-    let database: ArchiveDatabase
+    let database: any Backups
     let plan: RestorePlan
 
     var label: String { plan.snapshot.label }
     var name: String { plan.snapshot.cluster }
+    /// A row without a valid identity does not pass the verification.
+    var identity: ClusterID { ClusterID(plan.snapshot.clusterID) ?? .none }
     var machine: String { plan.snapshot.machine }
     var machineConfiguration: ByteBuffer { ByteBuffer(bytes: plan.snapshot.machineConfiguration) }
     var snapshot: SnapshotName? { plan.snapshot.name }
@@ -91,6 +95,7 @@ struct DiscardedSource: RestoreSource {
 
     var label: String { "what \(server.creation.id) had" }
     var name: String { server.creation.clusterName.description }
+    var identity: ClusterID { server.creation.clusterID }
     var machine: String { server.creation.machine }
     var machineConfiguration: ByteBuffer { server.creation.machineConfiguration }
     var snapshot: SnapshotName? { server.snapshot.map { SnapshotName(index: $0.index, term: $0.term) } }

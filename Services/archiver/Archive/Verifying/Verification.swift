@@ -37,9 +37,12 @@ struct Verification {
             }
         }
         let oldest = Dictionary(try database.snapshots().map { ($0.clusterID, $0.logIndex) }, uniquingKeysWith: min)
+        // A copy of a log has no snapshot, and no write-ahead log as an archive has.
+        let mode = try await database.reader.read { try String.fetchOne($0, sql: "PRAGMA journal_mode") }
+        let isCopyOfLog = oldest.isEmpty && mode == "delete"
         for identity in try database.identitiesWithLogs() {
             let logs = try database.logs(of: identity).filter { cluster == nil || $0.cluster == cluster }
-            try check(logs, after: oldest[identity], &findings)
+            try check(logs, after: isCopyOfLog ? logs.first?.firstIndex : oldest[identity], &findings)
         }
         return findings
     }

@@ -1,4 +1,5 @@
 import FlotillaClient
+import FlotillaCommandLine
 import FlotillaWire
 
 /// The servers of a cluster that answer, and the one that is to be its only member.

@@ -1,4 +1,5 @@
 import FlotillaClient
+import FlotillaCommandLine
 import FlotillaMachines
 import FlotillaWire
 

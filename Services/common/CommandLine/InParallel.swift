@@ -1,7 +1,7 @@
 /// Runs `body` for each element, at most `limit` at a time, and returns the results in the order of the elements.
 ///
 /// - Throws: the first error. The tasks that are still running are then cancelled.
-func inParallel<Element: Sendable, Result: Sendable>(
+package func inParallel<Element: Sendable, Result: Sendable>(
     _ elements: [Element], atOnce limit: Int = 64, _ body: @escaping @Sendable (Element) async throws -> Result
 ) async throws -> [Result] {
     try await withThrowingTaskGroup(of: (Int, Result).self) { group in

@@ -1,0 +1,67 @@
+import ArgumentParser
+import FlotillaCommandLine
+import FlotillaMachines
+import FlotillaText
+import FlotillaWire
+import Synchronization
+
+/// `restore --all`.
+extension RestoreCommand {
+    func validateAll() throws {
+        guard snapshot == nil, from == nil, id == nil, discarded == nil, cluster == nil else {
+            throw ValidationError("--all excludes --snapshot, --from, --id, --discarded and --cluster")
+        }
+        guard toIndex ?? "latest" == "latest" else { throw ValidationError("--all goes by --to-time, not by an index") }
+        guard try wantedNames()?.isEmpty != true else { throw ValidationError("--clusters names no cluster") }
+    }
+
+    private func wantedNames() throws -> Set<ClusterName>? {
+        try clusters.map { Set(try TypedText.list($0).map { try ClusterName($0) }) }
+    }
+
+    func restoreAll(from backups: any Backups, _ context: ControlContext) async throws {
+        let names = try wantedNames()
+        var moment: UInt64?
+        if toTime != nil, case .time(let time) = try target() { moment = time }
+        let hasTrees = try backups.snapshots(of: nil).contains { snapshot in
+            snapshot.machine == Tree.registryName && names?.contains { $0.description == snapshot.cluster } ?? true
+        }
+        if hasTrees, !raise {
+            context.note("without --raise, trees go on at their archived revisions. Gateways need --raise")
+        }
+        let count = Atomic(0)
+        let isText = archive.output == .text
+        let outcomes = try await withClient(context) { client in
+            try await FleetRestoration(
+                client: client, backups: backups, moment: moment, raisesRevision: raise,
+                report: { context.errors.line($0) }
+            ).run(names, on: try members == nil ? nil : nodes()) { outcome, total in
+                let line = "[\(count.add(1, ordering: .relaxed).newValue)/\(total)] \(outcome.line)"
+                (isText ? context.output : context.errors).line(line)
+            }
+        }
+        let summary = FleetRestoration.Outcome.Result.allCases.map { result in
+            "\(outcomes.count { $0.result == result }) \(result.rawValue)"
+        }
+        if isText { context.output.line(summary.joined(separator: ", ")) } else { try context.json(outcomes) }
+        let failed = outcomes.filter { $0.result == .failed }
+        guard !failed.isEmpty else { return }
+        var failure = ControlFailure(
+            ControlFailure.refused,
+            "\(failed.count) of \(outcomes.count) clusters are not restored. Remove the causes, and run the same command again"
+        )
+        failure.advice = failed.map(\.line).joined(separator: "\n")
+        throw failure
+    }
+}
+
+extension FleetRestoration.Outcome {
+    fileprivate var line: String {
+        var text = "\(cluster): \(result.rawValue)"
+        if result != .failed {
+            if let index, let time { text += " through entry \(index), written at \(time)," }
+            if let members { text += " on \(members.joined(separator: ", "))" }
+        }
+        return VisibleText.line(text + (note.map { ": \($0)" } ?? ""))
+    }
+}

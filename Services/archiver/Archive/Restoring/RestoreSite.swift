@@ -1,0 +1,72 @@
+import FlotillaClient
+import FlotillaWire
+
+/// The nodes that get the members of restored clusters. They are checked once, before anything is created.
+struct RestoreSite: Sendable {
+    /// Whether all nodes know floors for numbers, and the sizes of clusters.
+    let hasFloors: Bool
+    private let nodes: [NodeName: Hello.Node]
+    private let placement: Placement
+
+    /// Checks that every node answers.
+    ///
+    /// - Parameters:
+    ///   - leaders: the nodes that may get a first member. That adds the others, so its node must know them.
+    ///   - raisesRevision: whether trees need floors.
+    init(_ client: FlotillaClient, nodes names: [NodeName], leaders: [NodeName], raisesRevision: Bool) async throws {
+        var nodes: [NodeName: Hello.Node] = [:]
+        var peers: [NodeName: Set<NodeName>] = [:]
+        var zones: [NodeName: String] = [:]
+        for name in names {
+            do {
+                let overview = try await client.overview(of: name, timeout: .seconds(10))
+                (nodes[name], zones[name]) = (overview.node, overview.zone)
+                peers[name] = Set(overview.peers.map(\.name) + [name])
+            } catch let error as FlotillaError {
+                throw FlotillaError(error.code, "nothing was restored: node \(name) does not answer: \(error.message)")
+            }
+        }
+        for leader in leaders {
+            guard let stranger = names.first(where: { peers[leader]?.contains($0) != true }) else { continue }
+            throw FlotillaError(
+                .unreachable,
+                "nothing was restored: node \(leader) does not know node \(stranger); see in their logs why they are apart"
+            )
+        }
+        let roster = try await client.roster(timeout: .seconds(10))
+        let hasFloors = names.allSatisfy { roster?.currentDisk(of: $0)?.level ?? .original >= .healing }
+        guard hasFloors || !raisesRevision else {
+            throw FlotillaError(
+                .unsupported,
+                "nothing was restored: --raise needs the upgrade of all nodes to be finished (flotilla upgrade finish)")
+        }
+        self.init(nodes: nodes, zones: zones, hasFloors: hasFloors)
+    }
+
+    init(nodes: [NodeName: Hello.Node], zones: [NodeName: String], hasFloors: Bool) {
+        self.nodes = nodes
+        self.hasFloors = hasFloors
+        placement = Placement(on: Array(nodes.keys), zones: zones)
+    }
+
+    func has(_ node: NodeName) -> Bool { nodes[node] != nil }
+
+    func node(named name: NodeName) throws -> Hello.Node {
+        guard let node = nodes[name] else { throw FlotillaError(.unreachable, "node \(name) was not checked") }
+        return node
+    }
+
+    /// Chooses the nodes of a cluster's voters: its old ones where these exist, and others by zones. There are fewer than it
+    /// wants if the site is too small.
+    ///
+    /// - Parameter present: the nodes that have a member already. Otherwise the first node differs from cluster to cluster,
+    ///   so that leaders are spread.
+    func voters(of name: ClusterName, as old: ClusterConfiguration, present: [NodeName] = []) -> [NodeName] {
+        let known = old.voters.map(\.id.node).filter { nodes[$0] != nil && !present.contains($0) }
+        var chosen = present + known.prefix(max(0, old.wantedVoters - present.count))
+        var placement = placement
+        while chosen.count < old.wantedVoters, let next = placement.place(name, besides: chosen) { chosen.append(next) }
+        guard present.isEmpty else { return chosen }
+        return chosen.sorted { Placement.rank(of: $0, for: name) < Placement.rank(of: $1, for: name) }
+    }
+}

@@ -1,0 +1,44 @@
+import FlotillaWire
+import Testing
+
+@testable import FlotillaArchive
+
+/// Where the members of restored clusters go.
+@Suite struct RestoreSiteTests {
+    /// - Parameter zones: a letter for each of the nodes n1, n2 and so on.
+    private func voters(
+        of name: String = "kv", formerlyOn old: [String], zones: String, present: [String] = []
+    ) throws -> [String] {
+        let address = NodeAddress(host: "127.0.0.1", port: 1)
+        var (nodes, places) = ([NodeName: Hello.Node](), [NodeName: String]())
+        for (position, zone) in zones.enumerated() {
+            let node = try NodeName("n\(position + 1)")
+            nodes[node] = Hello.Node(id: .none, name: node, incarnation: Incarnation(1), address: address)
+            places[node] = "\(zone)"
+        }
+        let members = try old.enumerated().map { position, node in
+            Member(
+                id: try ServerID("\(name)@\(node)"), uid: ServerUID(high: 1, low: UInt64(position)), nodeID: .none,
+                address: address)
+        }
+        return RestoreSite(nodes: nodes, zones: places, hasFloors: true).voters(
+            of: try ClusterName(name), as: ClusterConfiguration(members: members),
+            present: try present.map { try NodeName($0) }
+        ).map(\.description)
+    }
+
+    @Test func `members go to their old nodes, and to other zones where those are gone`() throws {
+        #expect(try voters(formerlyOn: ["n4", "n2"], zones: "aaaaa").sorted() == ["n2", "n4"])
+        #expect(try voters(formerlyOn: ["n1", "gone"], zones: "aaab").sorted() == ["n1", "n4"])
+        #expect(try voters(formerlyOn: ["a", "b", "c"], zones: "aa").sorted() == ["n1", "n2"])
+    }
+
+    @Test func `members that exist stay, and count`() throws {
+        #expect(try voters(formerlyOn: ["n1", "n2"], zones: "aaa", present: ["n3"]) == ["n3", "n1"])
+    }
+
+    @Test func `first members are spread`() throws {
+        let firsts = try (1...90).map { try voters(of: "c\($0)", formerlyOn: ["n1", "n2", "n3"], zones: "aaa")[0] }
+        #expect(["n1", "n2", "n3"].allSatisfy { node in firsts.count { $0 == node } > 15 })
+    }
+}
