@@ -92,6 +92,35 @@ import Testing
             failure.advice.contains("Cluster back stays") && failure.advice.contains("`flotilla member add back@n2`"))
     }
 
+    @Test func `a first member that another run has finished is not deleted`() async throws {
+        let (shelf, node) = (try Shelf(), try await TestNode.start("n1"))
+        let cluster = try TestCluster("back", on: [node])
+        func server(_ role: MemberRole) -> ServerSummary {
+            let member = Member(
+                id: cluster.server(node), uid: cluster.uid(node), nodeID: node.id, address: node.address, role: role)
+            return ServerSummary(
+                name: cluster.name, node: node.name, cluster: cluster.id, uid: member.uid, machine: "kv",
+                state: .running, configuration: ClusterConfiguration(members: [member]))
+        }
+        let (leads, page) = (cluster.leads(KeyValue()), ServerPage(servers: [server(.voter)]))
+        node.follow { received in
+            switch received {
+            case .request(.fleet(.inspectCluster)): [.respond(.fleet(.servers(page)))]
+            case .request(.fleet(.controlServer)), .request(.controlServer): [.respond(.done)]
+            default: leads(received)
+            }
+        }
+        let client = try await FlotillaClient.connect(to: [node.address])
+        let restoration = FleetRestoration(
+            client: client, backups: shelf.database, moment: nil, raisesRevision: false, report: { _ in })
+        let error = await #expect(throws: FlotillaError.self) {
+            try await restoration.delete(unfinished: server(.nonVoter))
+        }
+        #expect(error?.message == "another restore has finished back@n1 meanwhile")
+        await client.shutdown()
+        await node.stop()
+    }
+
     @Test func `a failed restore ends with the status of its cause`() {
         #expect(RestoreFailure(cause: FlotillaError(.unreachable, "gone"), advice: "").controlFailure.exitCode == 4)
     }

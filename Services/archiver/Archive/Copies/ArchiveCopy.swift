@@ -48,6 +48,7 @@ struct ArchiveCopy: Sendable {
             if kind != .log { try await ArchiveReader(database: copy, snapshot: snapshot).read() }
             try await copy.reading { copy in for log in logs { _ = try copy.entries(of: log) } }
         } catch {
+            // The copy is discarded, and the first error says why.
             try? await copy.writing { try $0.close() }
             throw error
         }

@@ -67,6 +67,7 @@ struct CopyFolder: Backups {
 
     private static func read<Value>(_ path: String, _ body: (ArchiveDatabase) throws -> Value) throws -> Value {
         let copy = try ArchiveDatabase(path: path, for: .reading)
+        // Nothing was written, so a failure to close loses nothing.
         defer { try? copy.close() }
         return try body(copy)
     }

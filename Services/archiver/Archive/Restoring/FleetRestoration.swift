@@ -108,7 +108,7 @@ struct FleetRestoration: Sendable {
             let servers = list.servers[cluster.id] ?? []
             return RestoreChoice.Holder(
                 id: cluster.id, hasLeader: cluster.leader != nil,
-                isUnfinished: servers.count == 1 && servers[0].configuration.members.map(\.role) == [.nonVoter])
+                isUnfinished: servers.count == 1 && servers[0].awaitsRestore)
         }
         return RestoreChoice(name, archived: archived, holders: present, moment: moment.map { Int64(clamping: $0) })
     }
@@ -157,11 +157,7 @@ struct FleetRestoration: Sendable {
         _ outcome: inout Outcome
     ) async throws {
         let (source, verified, old) = try await verify(name, id)
-        if let remains {
-            try await Retrying(report: report).run("\(remains.id) to be deleted") {
-                try await client.deleteServer(remains.id, uid: remains.uid, timeout: Self.patience)
-            }
-        }
+        if let remains { try await delete(unfinished: remains) }
         let nodes = site.voters(of: name, as: old)
         let end = try await Restoration(
             client: client, source: source, name: name, nodes: nodes, raisesRevision: raisesRevision,
@@ -172,6 +168,19 @@ struct FleetRestoration: Sendable {
     }
 
     // MARK: What an earlier run has left
+
+    /// Deletes a first member that has not got all data. Its node is asked again first: another run may have finished it
+    /// since the list was made, and then it may have taken writes.
+    func delete(unfinished server: ServerSummary) async throws {
+        try await Retrying(report: report).run("\(server.id) to be deleted") {
+            let servers = try await client.servers(named: server.id, timeout: Self.patience) ?? []
+            guard let current = servers.first(where: { $0.uid == server.uid }) else { return }
+            guard current.awaitsRestore else {
+                throw FlotillaError(.clusterExists, "another restore has finished \(server.id) meanwhile")
+            }
+            try await client.deleteServer(server.id, uid: server.uid, timeout: Self.patience)
+        }
+    }
 
     /// Fails at once if a cluster lacks its leader because of a node that is not used any more.
     private func checkLeader(of name: ClusterName, _ servers: [ServerSummary], _ site: RestoreSite) throws {
@@ -253,4 +262,9 @@ struct FleetRestoration: Sendable {
         outcome.members = nodes.map(\.description).sorted()
         outcome.note = lacks.isEmpty ? nil : lacks.joined(separator: "; ")
     }
+}
+
+extension ServerSummary {
+    /// Whether it is the first member of a restored cluster, and has not got its vote.
+    fileprivate var awaitsRestore: Bool { configuration.members.map(\.role) == [.nonVoter] }
 }
