@@ -57,6 +57,11 @@ struct Sample: Sendable, CustomTestStringConvertible {
             return [Sample(name, comment, .response(.nodeOverview(overview)))]
         case .peer(.ping(var ping)) where ping.isFull != nil:
             var older: [Sample] = []
+            if ping.room != Room() {
+                ping.room = Room()
+                ping.program = ping.program ?? 0
+                older.append(Sample(name, comment, .peer(.ping(ping))))
+            }
             if ping.program != nil {
                 ping.program = nil
                 older.append(Sample(name, comment, .peer(.ping(ping))))
@@ -82,7 +87,7 @@ struct Sample: Sendable, CustomTestStringConvertible {
     /// Whether it has all fields that this version knows, so that anything after them belongs to a newer one.
     var isWhole: Bool {
         switch message {
-        case .peer(.ping(let ping)), .peer(.pong(let ping)): ping.program != nil
+        case .peer(.ping(let ping)), .peer(.pong(let ping)): ping.room != Room()
         case .request(.openSession): false
         default: true
         }

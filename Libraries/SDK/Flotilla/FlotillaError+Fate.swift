@@ -37,7 +37,7 @@ extension FlotillaError {
             .unknownCluster, .clusterExists, .clusterNotFormed, .overwritten, .timeout, .nonVoter, .unknownMember,
             .notUpToDate, .unknownMachine, .shuttingDown, .unreachable, .refused, .malformed, .alreadyLeader, .deleted,
             .clusterChangeNotPermitted, .alreadyMember, .alreadyStarted, .notNew, .forbidden, .ambiguousName,
-            .compacted:
+            .compacted, .noRoom:
             return .notApplied
         case .outcomeUnknown, .halted, .internalError, .sessionExpired: return .unknown
         // A code of a later release.

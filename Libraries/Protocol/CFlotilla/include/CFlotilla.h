@@ -84,6 +84,15 @@ uint64_t flotilla_open_files_limit(void);
 /// Raises that limit as far as the process may. It stays as it is where the system refuses.
 void flotilla_raise_open_files_limit(void);
 
+/// The resident memory of the process in bytes; 0 where the system does not report it.
+uint64_t flotilla_resident_bytes(void);
+
+/// Has all threads that start from now on share one heap, so that each can reuse what another has allocated. Only for glibc.
+void flotilla_share_heap(void);
+
+/// Gives the free pages of the heap back to the system. Only for glibc.
+void flotilla_trim_heap(void);
+
 /// Nanoseconds of the monotonic clock that goes on while the machine sleeps.
 uint64_t flotilla_monotonic_nanoseconds(void);
 

@@ -87,6 +87,10 @@ public struct Hello: Equatable, Sendable {
     package static let separateQueriesFeature: UInt64 = 4
     /// The feature of nodes that know `HealingMessage`, and the identities of fleets.
     package static let healingFeature: UInt64 = 8
+    /// The feature of clients that know the error `noRoom`. Others get `busy` in its place.
+    package static let noRoomFeature: UInt64 = 16
+    /// What a client of this release announces.
+    package static let clientFeatures = separateQueriesFeature | noRoomFeature
     /// What a node of this release announces.
     package static let nodeFeatures = fleetFeature | earlyChunksFeature | healingFeature
 

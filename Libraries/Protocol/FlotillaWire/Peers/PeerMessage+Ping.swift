@@ -26,6 +26,8 @@ extension PeerMessage {
         /// older release, which does not know the frame types added with this field either. Only sent together with
         /// `wallClock`.
         public var program: UInt64?
+        /// How much the sender's clusters may grow. It follows `program`, for which 0 then means `nil`.
+        package var room = Room()
 
         public init(
             sequence: UInt64, digest: UInt64, count: UInt32, lastBatch: UInt64, isFull: Bool? = nil,
@@ -50,5 +52,8 @@ extension PeerMessage.Ping {
         isFull = reader.remaining > 0 ? try reader.bool() : nil
         wallClock = reader.remaining > 0 ? try reader.integer() : nil
         program = reader.remaining > 0 ? try reader.integer() : nil
+        guard reader.remaining > 0 else { return }
+        room = try Room(from: &reader)
+        if program == 0 { program = nil }
     }
 }

@@ -108,7 +108,9 @@ public enum PeerMessage: Equatable, Sendable {
             buffer.writeBool(isFull)
             guard let wallClock = ping.wallClock else { break }
             buffer.writeLittle(wallClock)
-            if let program = ping.program { buffer.writeLittle(program) }
+            let hasRoom = ping.room != Room()
+            if hasRoom || ping.program != nil { buffer.writeLittle(ping.program ?? 0) }
+            if hasRoom { ping.room.encode(into: &buffer) }
         case .leaderships(let page): page.encode(into: &buffer)
         case .serverStopped(let servers), .serversLost(let servers):
             buffer.writeList(servers) { $0.writeIdentifier($1) }

@@ -12,6 +12,7 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
     /// | no | `notLeader`, `noLeader`, `transferring`, `busy`, `unknownServer`, `overwritten`, `shuttingDown` | yes |
     /// | no | `timeout`, `unreachable`, `unknownCluster` | yes |
     /// | no | `tooLarge`, `malformed`, `deleted`, `forbidden`, `ambiguousName` | no, it would fail again |
+    /// | no | `noRoom` | after data was deleted |
     /// | yes | `replyGone` | no |
     /// | unknown | `outcomeUnknown`, `halted`, `sessionExpired`, `internalError` | if applying it twice does no harm |
     ///
@@ -109,6 +110,9 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
         public static let ambiguousName = Code(rawValue: 34)
         /// A tree no longer has the history that a read, a watch or a trigger needs. Nothing was done.
         public static let compacted = Code(rawValue: 35)
+        /// A node has no memory or disk for more data. The message names it. Nothing was done: delete data, or give the node
+        /// more room.
+        public static let noRoom = Code(rawValue: 36)
 
         static let names: [String] = [
             "invalid_argument", "unsupported", "too_large", "not_leader", "no_leader", "transferring", "busy",
@@ -116,7 +120,7 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
             "outcome_unknown", "timeout", "halted", "non_voter", "unknown_member", "not_up_to_date",
             "unknown_machine", "shutting_down", "unreachable", "refused", "malformed", "internal_error",
             "already_leader", "deleted", "cluster_change_not_permitted", "already_member", "session_expired",
-            "reply_gone", "already_started", "not_new", "forbidden", "ambiguous_name", "compacted",
+            "reply_gone", "already_started", "not_new", "forbidden", "ambiguous_name", "compacted", "no_room",
         ]
 
         /// The code's name in lower case with underscores, or `error_` and its number.

@@ -201,7 +201,7 @@ final class NodeConnection: ChannelInboundHandler {
         }
         var buffer = ByteBuffer()
         buffer.writeFrame(.hello) {
-            Hello(role: .client(clientNumber), features: Hello.separateQueriesFeature).encode(into: &$0)
+            Hello(role: .client(clientNumber), features: Hello.clientFeatures).encode(into: &$0)
         }
         write(buffer)
         flush()

@@ -1,0 +1,17 @@
+import FlotillaWire
+import Testing
+
+@Suite struct HeapTrimmerTests {
+    /// The seconds of a minute at which a process with 900 MiB is trimmed in vain.
+    private func trims(limit: Int? = nil, needed: (Int) -> Int) -> [Int] {
+        var trimmer = HeapTrimmer(limit: limit)
+        return (0..<60).filter { trimmer.isDue(resident: 900 << 20, needed: needed($0) << 20, at: .seconds($0)) }
+    }
+
+    @Test func `memory that is needed again and again stays`() { #expect(trims { $0 % 5 == 0 ? 800 : 0 } == []) }
+
+    @Test func `memory goes back after a period without use, or at once near the limit`() {
+        #expect(trims { $0 < 15 ? 880 : 0 } == [30])
+        #expect(trims(limit: 1 << 30) { $0 < 15 ? 880 : 0 } == [15])
+    }
+}
