@@ -231,9 +231,9 @@ import Testing
             case 13: rig.run(.revive(some))
             case 14: rig.lead()
             default:
-                let before = Set(rig.queue.entries.keys)
+                let before = Set(rig.queue.entries.all.keys)
                 rig.run(.settle(some), by: session)
-                settled.formUnion(before.subtracting(rig.queue.entries.keys))
+                settled.formUnion(before.subtracting(rig.queue.entries.all.keys))
             }
             check(rig.queue, settled, step)
             if step % 100 == 99 { rig.queue = try restored(rig.queue) }
@@ -245,14 +245,14 @@ import Testing
         let held = queue.consumers.flatMap(\.held)
         let all = held + queue.ready + queue.dead + queue.delayed.map(\.id)
         #expect(queue.delayed.elementsEqual(queue.delayed.sorted()) && queue.delayed.count == queue.dueTimes.count)
-        #expect(Set(all).count == all.count && Set(all) == Set(queue.entries.keys), "step \(step)")
+        #expect(Set(all).count == all.count && Set(all) == Set(queue.entries.all.keys), "step \(step)")
         #expect(Array(queue.ready) == queue.ready.sorted() && Array(queue.dead) == queue.dead.sorted())
         #expect(queue.consumers.allSatisfy { $0.held.count <= 5 })
         #expect(
             queue.consumers.allSatisfy { consumer in
                 consumer.held.allSatisfy { queue.entries[$0]?.holder == consumer.session }
             })
-        #expect(queue.bytes == queue.entries.values.reduce(0) { $0 + $1.body.readableBytes })
+        #expect(queue.bytes == queue.entries.all.values.reduce(0) { $0 + $1.body.count })
         #expect(settled.isDisjoint(with: all), "what was settled never comes back")
         let isIdle = queue.consumers.allSatisfy { $0.held.count >= $0.prefetch }
         #expect(queue.ready.isEmpty || isIdle, "nothing waits while somebody could take it, step \(step)")
@@ -395,5 +395,16 @@ import Testing
             state = state &* 6_364_136_223_846_793_005 &+ 1_442_695_040_888_963_407
             return state ^ (state >> 29)
         }
+    }
+}
+
+extension Queue.Entries {
+    var all: [UInt64: Queue.Entry] {
+        var all: [UInt64: Queue.Entry] = [:]
+        visit(from: 0) { id, entry in
+            all[id] = entry
+            return true
+        }
+        return all
     }
 }

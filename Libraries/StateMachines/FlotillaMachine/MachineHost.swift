@@ -114,6 +114,18 @@ open class HostedMachine {
     /// The machine's estimate of its snapshot and of the entries that this needs, in bytes; `nil` if it has none.
     open var estimatedLiveBytes: Int? { nil }
 
+    /// The memory of the state and the sessions in bytes; `nil` if the machine has no estimate.
+    open var estimatedMemoryBytes: Int? { nil }
+
+    /// Whether an encoded command can make the state larger.
+    open func mayGrow(_ command: ByteBuffer, at version: MachineVersion) -> Bool { false }
+
+    /// The part of the memory that is history which the machine may drop.
+    open var historyBytes: Int { 0 }
+
+    /// Has the machine of a leader append a command that drops some of that history.
+    open func dropHistory(effects: inout Effects) {}
+
     /// The memory outside of this object that the next command probably needs.
     package var memory: [MemoryRange] { [] }
 }
@@ -130,6 +142,7 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     private var pieces: [ByteBuffer] = []
 
     private let watched = Machine.self as? any MachineWithWatches.Type
+    private let withHistory = Machine.self as? any MachineWithHistory.Type
 
     /// The state, for queries from the node's own process.
     package var state: Machine { machine }
@@ -264,6 +277,21 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
 
     public override var estimatedLiveBytes: Int? { machine.estimatedLiveBytes }
 
+    public override var estimatedMemoryBytes: Int? {
+        // The bound keeps the sum of all machines from overflowing.
+        machine.estimatedMemoryBytes.map { min(max(0, $0), 1 << 42) + table.count * SessionTable.sessionBytes }
+    }
+
+    public override func mayGrow(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
+        var reader = WireReader(command)
+        // The leader refuses a command that can't be read, with a better reason.
+        return (try? Machine.readCommand(from: &reader, at: version)).map(machine.mayGrow) ?? false
+    }
+
+    public override var historyBytes: Int { withHistory?.historyBytes(in: self) ?? 0 }
+
+    public override func dropHistory(effects: inout Effects) { withHistory?.dropHistory(in: self, effects: &effects) }
+
     package override var memory: [MemoryRange] { table.memory + ((machine as? any MachineWithHotMemory)?.memory ?? []) }
 }
 
@@ -279,4 +307,12 @@ package protocol MachineWithScans {}
 package protocol MachineWithWatches {
     /// See `HostedMachine.queryToRepeat(for:)`.
     static func queryToRepeat(for query: ByteBuffer, in host: HostedMachine) -> ByteBuffer?
+}
+
+/// A state machine with a history that it can drop when its node needs the room.
+package protocol MachineWithHistory {
+    /// See `HostedMachine.historyBytes`.
+    static func historyBytes(in host: HostedMachine) -> Int
+    /// See `HostedMachine.dropHistory(effects:)`.
+    static func dropHistory(in host: HostedMachine, effects: inout Effects)
 }

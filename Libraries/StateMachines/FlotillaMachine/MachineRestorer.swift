@@ -29,6 +29,12 @@ public final class MachineRestorer: @unchecked Sendable {
         machine = restored
     }
 
+    /// The memory of what was restored so far; `nil` if the machine has no estimate.
+    package var estimatedMemoryBytes: Int? { machine?.estimatedMemoryBytes }
+
+    /// Frees what was restored so far.
+    package func discard() { machine = nil }
+
     /// Returns the restored machine.
     ///
     /// - Throws: `WireError` if pieces are missing, one was refused, or the machine was returned before.

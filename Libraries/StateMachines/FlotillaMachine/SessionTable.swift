@@ -44,6 +44,9 @@ public struct SessionTable: Sendable {
     /// A table without sessions.
     public init() {}
 
+    /// About the memory of a session with a few short replies.
+    static let sessionBytes = 512
+
     /// The number of sessions.
     public var count: Int { sessions.count }
     /// The memory that the next command needs if it belongs to the same session as the last.
@@ -105,6 +108,12 @@ public struct SessionTable: Sendable {
             if sessions[middle].id < id { low = middle + 1 } else { high = middle }
         }
         return low
+    }
+
+    /// Whether a command is a copy of one that was applied, and so changes nothing.
+    package func hasApplied(_ place: CommandPrefix.Session) -> Bool {
+        guard let position = position(of: place.id) else { return false }
+        return place.serial < sessions[position].lowestOpen || sessions[position].replies.slot(of: place.serial) != nil
     }
 
     /// Decides what to do with a command, and drops the replies that its client no longer needs.

@@ -12,6 +12,12 @@ extension StateMachine {
     public var overview: [NamedValue] { [] }
     /// Not known.
     public var estimatedLiveBytes: Int? { nil }
+
+    /// Not known.
+    public var estimatedMemoryBytes: Int? { nil }
+
+    /// `false`: no command is refused for lack of room.
+    public func mayGrow(_ command: Command) -> Bool { false }
     /// Reads whatever `Command` can read.
     @inlinable
     public static func readCommand(

@@ -186,6 +186,17 @@ public protocol StateMachine: Sendable {
     /// can be large and shrink. It must be quick.
     var estimatedLiveBytes: Int? { get }
 
+    /// About how much memory the state takes. With `nil`, which is the default, it counts as large as its last snapshot.
+    ///
+    /// A node with a memory limit asks after each run of commands, so it must take constant time.
+    var estimatedMemoryBytes: Int? { get }
+
+    /// Whether a command can make the state larger. `false` by default.
+    ///
+    /// Called on the leader while a node is short of memory or disk. The leader refuses such commands with `noRoom`, and takes
+    /// all others. The state may lack the latest commands. The function must not trap.
+    func mayGrow(_ command: Command) -> Bool
+
     /// Freezes the state for a snapshot. Called on every member, each time that it has applied enough since its last
     /// snapshot, and when an operator asks for one.
     ///

@@ -70,6 +70,12 @@ public struct KeyValue: StateMachine {
     /// A key is in the snapshot, and with its value in the log.
     public var estimatedLiveBytes: Int? { pairs.byteCount + pairs.keyByteCount + pairs.count * Self.bytesAroundPair }
 
+    /// Each key has an allocation, and a place in a leaf that may be half empty.
+    public var estimatedMemoryBytes: Int? { pairs.keyByteCount + pairs.count * 112 }
+
+    /// Puts do.
+    public func mayGrow(_ command: Command) -> Bool { if case .put = command { true } else { false } }
+
     /// The rest of a key in the snapshot, and of its entry in a segment.
     private static let bytesAroundPair = 112
 

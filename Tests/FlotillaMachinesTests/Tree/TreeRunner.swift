@@ -15,9 +15,32 @@ final class TreeRunner {
     /// Whether the leader's own commands are lost.
     var dropsAppends = false
 
-    init(_ settings: Tree.Settings = Tree.Settings()) { tree = Tree(settings: settings) }
+    private let settings: Tree.Settings
 
-    var context: ApplyContext { ApplyContext(index: 1, term: term, time: time, machineVersion: 0, session: session) }
+    init(_ settings: Tree.Settings = Tree.Settings(), version: MachineVersion = 0) {
+        self.settings = settings
+        tree = Tree(settings: settings)
+        if version > 0 { upgrade() }
+    }
+
+    func upgrade() {
+        var effects = Effects()
+        tree.handle(.versionChanged(from: 0, to: 1), at: context, effects: &effects)
+    }
+
+    func change(_ limits: Tree.LimitChanges) throws {
+        var bytes = ByteBuffer()
+        limits.encode(into: &bytes)
+        try MachineHost(tree).check(bytes, at: tree.version)
+        var effects = Effects()
+        let context = context
+        #expect(
+            bytes.withUnsafeReadableBytes { tree.applyEncoded($0, at: context, effects: &effects) }?.outcome == .done)
+    }
+
+    var context: ApplyContext {
+        ApplyContext(index: 1, term: term, time: time, machineVersion: tree.version, session: session)
+    }
 
     @discardableResult func send(_ command: Tree.Command) throws -> Tree.Outcome {
         var effects = Effects()
@@ -52,10 +75,12 @@ final class TreeRunner {
     /// Replaces the tree by its restored snapshot, which must give the same bytes.
     func restart() throws {
         let all = try pieces(of: tree.snapshot())
-        tree = Tree(settings: tree.settings)
+        let sizes = [tree.usedBytes, tree.estimatedMemoryBytes]
+        tree = Tree(settings: settings)
         for piece in all { try tree.restore(piece) }
         try tree.finishRestore()
         #expect(try pieces(of: tree.snapshot()) == all)
+        #expect([tree.usedBytes, tree.estimatedMemoryBytes] == sizes)
     }
 
     @discardableResult func put(

@@ -159,6 +159,19 @@ public struct Locks: StateMachine {
         }
     }
 
+    // MARK: Room
+
+    /// Each claim counts with the longest names.
+    public var estimatedMemoryBytes: Int? { claimCount * 1_024 }
+
+    /// Claims of free locks do. Holders and waiters repeat their claims, which must not fail.
+    public func mayGrow(_ command: Command) -> Bool {
+        switch command {
+        case .acquire(let lock), .claim(let lock, _, _): locks[lock] == nil
+        case .release, .withdraw: false
+        }
+    }
+
     // MARK: Queries
 
     /// Says who holds a lock, or which version the cluster runs.

@@ -13,7 +13,7 @@ extension Queue {
             let session = consumers[position].session
             entries[id]?.deliver(to: consumers[position], at: context.index)
             consumers[position].held.insert(inOrder: id)
-            consumers[position].heldBytes += entries[id]?.body.readableBytes ?? 0
+            consumers[position].heldBytes += entries[id]?.body.count ?? 0
             turn = (position + 1) % consumers.count
             guard let delivery = delivery(id) else { continue }
             if let place = outgoing.firstIndex(where: { $0.session == session }) {
@@ -35,7 +35,7 @@ extension Queue {
     }
 
     func delivery(_ id: UInt64) -> Delivery? {
-        entries[id].map { Delivery(id: id, count: $0.deliveries, body: $0.body) }
+        entries[id].map { Delivery(id: id, count: $0.deliveries, body: ByteBuffer(bytes: $0.body)) }
     }
 
     func send(_ deliveries: [Delivery], to session: SessionID, _ effects: inout Effects) {

@@ -20,20 +20,12 @@ extension Queue {
     public var estimatedLiveBytes: Int? { bytes + (entries.count + consumers.count + recentKeys.count) * 48 }
     public static var hasComparableSnapshots: Bool { true }
 
-    private struct Progress: Sendable {
-        var isBegun = false
-        var ids: ArraySlice<UInt64>
-    }
-
     public func snapshot() -> StateSnapshot? {
-        let frozen = self
-        return StateSnapshot(from: Progress(ids: [])) { progress in
-            guard progress.isBegun else {
-                progress = Progress(isBegun: true, ids: frozen.entries.keys.sorted()[...])
-                return frozen.firstPiece()
-            }
-            guard !progress.ids.isEmpty else { return nil }
-            return frozen.piece(of: &progress.ids)
+        // The cursor is the lowest number that the next piece may have; 0 before the first piece.
+        StateSnapshot(from: UInt64(0)) { [self] next in
+            guard next == 0 else { return piece(from: &next) }
+            next = 1
+            return firstPiece()
         }
     }
 
@@ -55,29 +47,30 @@ extension Queue {
         return piece
     }
 
-    private func piece(of ids: inout ArraySlice<UInt64>) -> ByteBuffer {
+    private func piece(from next: inout UInt64) -> ByteBuffer? {
         var piece = ByteBuffer()
         piece.writeLittle(version > 0 ? UInt8(4) : 2)
         piece.writeLittle(UInt32(0))
         var count: UInt32 = 0
-        while let id = ids.first, let entry = entries[id],
-            count == 0 || piece.writerIndex + entry.body.readableBytes <= StateSnapshot.pieceBytes
-        {
-            ids.removeFirst()
+        entries.visit(from: next) { id, entry in
+            guard count == 0 || piece.writerIndex + entry.body.count <= StateSnapshot.pieceBytes else { return false }
+            next = id + 1
             piece.writeLittle(id)
             piece.writeLittle(entry.deliveries)
             piece.writeLittle(entry.forgiven)
             piece.writeBool(dead.place(of: id) != nil)
             piece.writeLittle(entry.holder?.rawValue ?? 0)
-            piece.writeBlock(entry.body)
+            piece.writeLittle(UInt32(entry.body.count))
+            piece.writeBytes(entry.body)
             if version > 0 {
                 piece.writeLittle(entry.since.rawValue)
                 piece.writeLittle(dueTimes[id]?.nanosecondsSince1970 ?? 0)
             }
             count += 1
+            return true
         }
         piece.setInteger(count, at: 1, endianness: .little)
-        return piece
+        return count > 0 ? piece : nil
     }
 
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) {
@@ -156,7 +149,7 @@ extension Queue {
         var restored = Restored(
             id: id,
             entry: Entry(
-                body: ByteBuffer(bytes: body.readableBytesView), deliveries: deliveries, forgiven: forgiven,
+                body: Array(buffer: body), deliveries: deliveries, forgiven: forgiven,
                 holder: holder == 0 ? nil : SessionID(holder)),
             isDead: isDead)
         if version > 0 {
@@ -176,7 +169,7 @@ extension Queue {
             throw WireError(.malformed, "message \(message.id) can't stand in this queue")
         }
         entries[message.id] = message.entry
-        bytes += message.entry.body.readableBytes
+        bytes += message.entry.body.count
         if message.isDead {
             dead.append(message.id)
         } else if let holder = message.entry.holder {
@@ -184,7 +177,7 @@ extension Queue {
                 throw WireError(.malformed, "message \(message.id) is held by \(holder), which is no consumer")
             }
             consumers[position].held.append(message.id)
-            consumers[position].heldBytes += message.entry.body.readableBytes
+            consumers[position].heldBytes += message.entry.body.count
         } else if message.due.nanosecondsSince1970 > 0 {
             dueTimes[message.id] = message.due
             delayed.append(Delayed(due: message.due, id: message.id))

@@ -22,7 +22,8 @@ import NIOCore
 public struct Queue: StateMachine {
     /// A message and its state.
     struct Entry: Sendable {
-        var body: ByteBuffer
+        /// An array, since a buffer would round its length up to a power of two.
+        var body: [UInt8]
         var deliveries: UInt32 = 0
         /// How many deliveries don't count, because the message was revived as a dead letter, or because its consumer had
         /// not worked on it.
@@ -69,7 +70,9 @@ public struct Queue: StateMachine {
     var settings: Settings
     /// The limits that were changed since the cluster was started.
     var changes = LimitChanges()
-    var entries: [UInt64: Entry] = [:]
+    var entries = Entries()
+    /// The most messages since the lists of numbers have last given memory back. No part of the state.
+    var mostEntries = 0
     /// The numbers of messages that wait for a consumer, ascending.
     var ready = Deque<UInt64>()
     /// The numbers of dead letters, ascending.
@@ -184,7 +187,7 @@ public struct Queue: StateMachine {
         }
         lastID += 1
         // Copied, because the command shares its memory with a whole batch of the log.
-        entries[lastID] = Entry(body: ByteBuffer(bytes: body.readableBytesView))
+        entries[lastID] = Entry(body: Array(buffer: body))
         bytes += body.readableBytes
         if let due { delay(lastID, until: due) } else { ready.append(lastID) }
         if let key { remember(ByteBuffer(bytes: key.readableBytesView), lastID) }
@@ -224,7 +227,10 @@ public struct Queue: StateMachine {
     mutating func unlist(_ id: UInt64) { if !ready.remove(id) { endDelay(of: id) } }
 
     mutating func remove(_ id: UInt64) {
-        if let entry = entries.removeValue(forKey: id) { bytes -= entry.body.readableBytes }
+        mostEntries = max(mostEntries, entries.count)
+        bytes -= entries[id]?.body.count ?? 0
+        entries[id] = nil
+        if mostEntries > 4 * entries.count + 4_096 { shrinkLists() }
     }
 
     /// Takes a message from its holder, if it has one.
@@ -233,6 +239,6 @@ public struct Queue: StateMachine {
         entries[id]?.holder = nil
         guard let position = position(of: holder) else { return }
         consumers[position].held.remove(id)
-        consumers[position].heldBytes -= entries[id]?.body.readableBytes ?? 0
+        consumers[position].heldBytes -= entries[id]?.body.count ?? 0
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaMachine
+import FlotillaWire
 
 /// Compaction. It only moves a revision; later entries free the records, a few at a time.
 extension Tree {
@@ -20,8 +21,10 @@ extension Tree {
         var settled: Int64
         /// When `settled` moves next.
         var release: Mark?
-        /// When `compacted` moves, in ascending order.
+        /// When revisions become older than `history-seconds`, in ascending order.
         var marks: [Mark] = []
+        /// From version 1 on: the history before this revision is that old, and no trigger needs it.
+        var aged: Int64 = 0
 
         init(startingAt revision: Int64) { (compacted, kept, settled) = (revision, revision, revision) }
 
@@ -34,22 +37,38 @@ extension Tree {
             marks.append(Mark(revision: revision, time: earliest.advanced(by: .seconds(max(1, seconds / 12)))))
         }
 
-        /// Whether `advance` would let anything go.
+        /// Counts the age of all history from now on.
+        mutating func restartAging(through revision: Int64, at time: LeaderTime, keptFor seconds: Int) {
+            marks = []
+            aged = 0
+            note(revision, at: time, keptFor: seconds)
+        }
+
+        /// Whether the passing of time would let anything go.
         func isDue(at time: LeaderTime, isTooLong: Bool) -> Bool {
             if let first = marks.first, first.time <= time { return true }
             return (kept < compacted || isTooLong) && release.map { $0.time <= time } == true
         }
 
         mutating func advance(to time: LeaderTime, newest: Int64) {
-            while let first = marks.first, first.time <= time {
-                compacted = max(compacted, marks.removeFirst().revision)
-            }
             if let due = release, due.time <= time { (settled, release) = (due.revision, nil) }
             if release == nil, settled < newest {
                 release = Mark(revision: newest, time: time.advanced(by: Self.grace))
             }
             kept = min(compacted, settled)
         }
+    }
+
+    mutating func advanceHistory(to time: LeaderTime) {
+        while let first = history.marks.first, first.time <= time {
+            history.marks.removeFirst()
+            if version == 0 {
+                history.compacted = max(history.compacted, first.revision)
+            } else {
+                history.aged = min(first.revision, oldestRevisionForTriggers)
+            }
+        }
+        history.advance(to: time, newest: revision)
     }
 
     /// - Parameter wanted: 0 for the present.
@@ -78,29 +97,33 @@ extension Tree {
         history = History(startingAt: wanted)
     }
 
-    /// The changes of the newest revision alone never fill a tree, since nothing can drop them.
-    var isFull: Bool {
-        byteCount > settings.maxBytes && (liveBytes > settings.maxBytes || history.kept < revision || needsSweep)
+    /// The history that stays for standbys and exports, however old it is and however full the tree.
+    var leastHistoryBytes: Int {
+        version > 0 && settings.historySeconds > 0 ? min(16 << 20, settings.maxBytes / 8) : 0
     }
 
-    /// Refuses to grow a full tree.
-    func checkRoom() throws(Refusal) {
-        guard isFull else { return }
-        throw Refusal(
-            .full,
-            "the tree is full: it has \(liveBytes) bytes and \(records.historyBytes) of history, the limit is "
-                + "\(settings.maxBytes) (max-bytes)")
-    }
+    /// The history that a compaction can drop. The events of the oldest revision always stay.
+    var droppableBytes: Int { records.historyBytes - records.sweptBytes }
 
-    /// Whether history must go early. It may fill the tree to three quarters, or take half of the room that is left.
-    var isHistoryTooLong: Bool {
+    /// Whether history must go. Within `history-bytes`, it may fill the tree to three quarters, or take half of the room that
+    /// is left.
+    var isHistoryTooLong: Bool { isHistoryTooLarge || isHistoryTooOld }
+
+    private var isHistoryTooLarge: Bool {
+        if let limit = settings.historyBytes, limit > 0, records.historyBytes > limit { return true }
         let allowed = max(settings.maxBytes / 4 * 3 - liveBytes, (settings.maxBytes - liveBytes) / 2)
         return records.historyBytes > allowed && settings.historySeconds > 0
+            && (version == 0 || droppableBytes > leastHistoryBytes)
     }
 
-    private var needsRoom: Bool { isHistoryTooLong && history.kept < history.settled }
+    private var isHistoryTooOld: Bool { max(0, history.kept) < history.aged && droppableBytes > leastHistoryBytes }
 
-    var needsSweep: Bool { needsRoom || records.nextToSweep(for: history.kept) != nil }
+    /// The revision up to which the tree may compact itself now.
+    private var lastToDrop: Int64 {
+        isHistoryTooLarge ? history.settled : isHistoryTooOld ? min(history.aged, history.settled) : history.kept
+    }
+
+    var needsSweep: Bool { history.kept < lastToDrop || records.nextToSweep(for: history.kept) != nil }
 
     mutating func sweep(atMost count: Int) {
         var budget = TreeBudget(records: count)
@@ -108,9 +131,9 @@ extension Tree {
             if let event = records.nextToSweep(for: history.kept) {
                 records.sweep(event, for: history.kept)
                 budget.spend(bytes: event.record.keyByteCount)
-            } else if needsRoom {
+            } else if history.kept < lastToDrop {
                 // Several at once: the events of the oldest kept revision are swept twice.
-                history.kept += min(32, 1 + (history.settled - history.kept) / 64)
+                history.kept += min(32, 1 + (lastToDrop - history.kept) / 64)
                 history.compacted = max(history.compacted, history.kept)
                 budget.spend(bytes: 0)
             } else {

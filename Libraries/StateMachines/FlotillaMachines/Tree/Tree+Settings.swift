@@ -2,12 +2,15 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// What is chosen when the cluster of a tree is started.
+    /// What is chosen when the cluster of a tree is started. Its limits can be changed later.
     public struct Settings: WireCodable, Equatable {
         /// Above so many bytes in memory, the tree refuses puts, leases and new triggers.
         public var maxBytes: Int
         /// For how long the history is kept, as far as there is room. With 0, only clients compact it.
         public var historySeconds: Int
+        /// The most bytes of history; 0 if only `maxBytes` bounds it. With `nil`, a new tree gets 256 MiB if `historySeconds`
+        /// has its default, and otherwise 0. Nodes before 0.4 refuse a new tree for which it is set.
+        public var historyBytes: Int?
         /// The revision of the empty tree.
         public var firstRevision: Int64
 
@@ -26,17 +29,26 @@ extension Tree {
 
         public func encode(into buffer: inout ByteBuffer) {
             buffer.writeMultipleIntegers(Int64(maxBytes), Int64(historySeconds), firstRevision, endianness: .little)
+            if let historyBytes { buffer.write(number: historyBytes) }
         }
 
         public init(from reader: inout WireReader) throws(WireError) {
-            func read(_ name: String, _ range: ClosedRange<Int64>) throws(WireError) -> Int64 {
-                let number: Int64 = try reader.integer()
-                if range.contains(number) { return number }
+            maxBytes = try reader.number()
+            historySeconds = try reader.number()
+            firstRevision = try reader.integer()
+            historyBytes = reader.remaining > 0 ? try reader.number() : nil
+            try check()
+        }
+
+        func check() throws(WireError) {
+            func check(_ name: String, _ number: Int, _ range: ClosedRange<Int>) throws(WireError) {
+                if range.contains(number) { return }
                 throw WireError(.limit, "\(name) must be \(range.lowerBound) to \(range.upperBound), not \(number)")
             }
-            maxBytes = Int(try read("max-bytes", 1...1 << 38))
-            historySeconds = Int(try read("history-seconds", 0...1 << 32))
-            firstRevision = try read("first-revision", 1...Limits.revision)
+            try check("max-bytes", maxBytes, 1...1 << 38)
+            try check("history-seconds", historySeconds, 0...1 << 32)
+            try check("history-bytes", historyBytes ?? 0, 0...1 << 38)
+            try check("first-revision", Int(firstRevision), 1...Int(Limits.revision))
         }
     }
 

@@ -82,6 +82,9 @@ extension Tree {
         piece.write(optional: history.release)
         piece.write(all: history.marks)
         piece.write(all: announcements)
+        guard version > 0 else { return }
+        piece.writeLittle(history.aged)
+        settings.encode(into: &piece)
     }
 
     private mutating func readHead(from reader: inout WireReader) throws(WireError) {
@@ -99,6 +102,10 @@ extension Tree {
         history.release = try reader.optional()
         history.marks = try reader.all()
         announcements = try reader.all()
+        guard reader.remaining > 0 else { return }
+        version = 1
+        history.aged = try reader.counter()
+        settings = try Settings(from: &reader)
     }
 
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) {

@@ -12,6 +12,8 @@ extension Tree {
         public var isFull: Bool
         /// The newest one is last.
         public var announcements: [Announcement]
+        /// The settings with the present limits; `nil` from a node before 0.4.
+        public var limits: Settings?
     }
 
     /// What a client has said about itself. It is no key, and ends with the client's session.
@@ -20,7 +22,7 @@ extension Tree {
         public var content: [UInt8]
     }
 
-    var status: Status { Status(byteCount: byteCount, isFull: isFull, announcements: announcements) }
+    var status: Status { Status(byteCount: byteCount, isFull: isFull, announcements: announcements, limits: settings) }
 
     mutating func announce(_ content: [UInt8], in session: SessionID?, _ effects: inout Effects) throws(Refusal) {
         guard let session else { throw Refusal(.invalid, "an announcement needs a session") }
@@ -38,10 +40,12 @@ extension Tree.Status: WireCodable {
         buffer.write(number: byteCount)
         buffer.writeBool(isFull)
         buffer.write(all: announcements)
+        limits?.encode(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
         self.init(byteCount: try reader.number(), isFull: try reader.bool(), announcements: try reader.all())
+        if reader.remaining > 0 { limits = try Tree.Settings(from: &reader) }
     }
 }
 

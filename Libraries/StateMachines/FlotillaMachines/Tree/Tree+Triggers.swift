@@ -51,6 +51,16 @@ extension Tree {
         }
     }
 
+    /// The revision before the first change that a trigger has still to handle. Those that have lost their position don't count.
+    var oldestRevisionForTriggers: Int64 {
+        var oldest = revision
+        triggers.visit(from: nil) { trigger in
+            if trigger.position.revision >= history.kept { oldest = min(oldest, trigger.position.revision - 1) }
+            return true
+        }
+        return oldest
+    }
+
     /// How far the slowest trigger is behind, and how many have lost their position.
     var triggerLag: [NamedValue] {
         var (lag, lost): (Int64, UInt64) = (0, 0)

@@ -6,11 +6,15 @@ import NIOCore
 ///
 /// Each command that changes keys makes one *revision*. Clients can read earlier revisions, and ask for the changes
 /// since one, until these are *compacted*. A key can expire, or end with a lease or with another key.
+///
+/// In version 1 the limits can change, and history stays for triggers and standbys whatever its age.
 public struct Tree: StateMachine, MachineWithScans {
     public static var registryName: String { "tree" }
     public static var hasComparableSnapshots: Bool { true }
+    public static var versions: ClosedRange<MachineVersion> { 0...1 }
 
-    let settings: Settings
+    var version: MachineVersion = 0
+    var settings: Settings
     var records = TreeRecords()
     var history: History
     var leases = Leases()
@@ -66,6 +70,7 @@ public struct Tree: StateMachine, MachineWithScans {
 
     public mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
         if case .down(let session, _) = event { announcements.removeAll { $0.session == session } }
+        if case .versionChanged = event { upgrade() }
         guard case .timeout = event else { return }
         let before = revision
         leases.advanceClock(in: context.term)
@@ -95,14 +100,14 @@ public struct Tree: StateMachine, MachineWithScans {
     private mutating func tidy(at time: LeaderTime, _ effects: inout Effects) {
         tidyRound += 1
         let hasMoreExpiries = expire()
-        history.advance(to: time, newest: revision)
+        advanceHistory(to: time)
         sweep(atMost: Limits.operations)
         if hasMoreExpiries || needsSweep { effects.append(Command.tidy(round: tidyRound)) }
     }
 
     private mutating func finishEntry(after before: Int64, at time: LeaderTime, _ effects: inout Effects) {
         if revision > before { history.note(revision, at: time, keptFor: settings.historySeconds) }
-        history.advance(to: time, newest: revision)
+        advanceHistory(to: time)
         sweep(atMost: 100)
         guard !leases.isTimerSet, leases.count > 0 || records.dependents.count > records.ownedCount else { return }
         leases.isTimerSet = true
@@ -130,15 +135,9 @@ public struct Tree: StateMachine, MachineWithScans {
         }
     }
 
-    private func reply(_ outcome: Outcome) -> Reply {
+    func reply(_ outcome: Outcome) -> Reply {
         Reply(revision: revision, compactedRevision: max(0, history.compacted), outcome: outcome)
     }
-
-    /// About how much memory the state takes without its history.
-    var liveBytes: Int { records.liveBytes + 128 * leases.count + 1_500 * triggers.count }
-    var byteCount: Int { liveBytes + records.historyBytes }
-
-    public var estimatedLiveBytes: Int? { byteCount }
 
     public var overview: [NamedValue] {
         [
@@ -147,7 +146,7 @@ public struct Tree: StateMachine, MachineWithScans {
             NamedValue("tree_live_bytes", UInt64(liveBytes)),
             NamedValue("tree_history_bytes", UInt64(records.historyBytes)),
             NamedValue("tree_max_bytes", UInt64(settings.maxBytes)), NamedValue("tree_leases", UInt64(leases.count)),
-            NamedValue("tree_triggers", UInt64(triggers.count)),
+            NamedValue("tree_triggers", UInt64(triggers.count)), NamedValue("tree_used_bytes", UInt64(usedBytes)),
         ] + triggerLag
     }
 }

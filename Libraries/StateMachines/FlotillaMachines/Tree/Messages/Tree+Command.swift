@@ -76,8 +76,10 @@ extension Tree.Command: WireCodable {
         }
     }
 
-    public init(from reader: inout WireReader) throws(WireError) {
-        switch try reader.tag() {
+    public init(from reader: inout WireReader) throws(WireError) { try self.init(tag: try reader.tag(), from: &reader) }
+
+    init(tag: UInt8, from reader: inout WireReader) throws(WireError) {
+        switch tag {
         case 1: self = .perform(try Tree.Operation(from: &reader))
         case 2: self = .grant(try Tree.Lease(from: &reader), seconds: try reader.integer())
         case 3: self = .keepAlive(try reader.all(limit: Tree.Limits.operations))

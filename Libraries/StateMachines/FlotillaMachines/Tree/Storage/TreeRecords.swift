@@ -69,6 +69,10 @@ struct TreeRecords: Sendable {
     private(set) var swept: Tree.Position
     private(set) var liveBytes = 0
     private(set) var historyBytes = 0
+    /// The part of `liveBytes` that is not values.
+    private(set) var keyBytes = 0
+    /// The part of `historyBytes` that is swept. These are the events of the oldest kept revision.
+    private(set) var sweptBytes = 0
     /// How many keys have an owner.
     private(set) var ownedCount = 0
 
@@ -138,14 +142,21 @@ struct TreeRecords: Sendable {
         guard var event = made else { return }
         if let old = event.replaced, old.isPut {
             liveBytes -= old.byteCount
+            keyBytes -= old.keyByteCount
             if old.header.kind == .owned { ownedCount -= 1 }
             if old.isDependent { dependents.remove(Dependent(record: old).key) }
         }
-        if event.record.isPut { liveBytes += event.record.byteCount }
+        if event.record.isPut {
+            liveBytes += event.record.byteCount
+            keyBytes += event.record.keyByteCount
+        }
         if event.record.header.kind == .owned { ownedCount += 1 }
         if event.record.isDependent { dependents.put(Dependent(record: event.record)) }
         guard hasEvent else { return }
-        if event.key < swept { event.replaced = nil }
+        if event.key < swept {
+            event.replaced = nil
+            sweptBytes += event.byteCount
+        }
         historyBytes += event.byteCount
         events.put(event)
     }
@@ -160,10 +171,12 @@ struct TreeRecords: Sendable {
     /// Frees what `nextToSweep` has found.
     mutating func sweep(_ event: Event, for revision: Int64) {
         historyBytes -= event.byteCount
+        if event.key < swept { sweptBytes -= event.byteCount }
         swept = max(swept, event.key.next)
         guard event.key.revision < revision else {
             let kept = Event(key: event.key, record: event.record)
             historyBytes += kept.byteCount
+            sweptBytes += kept.byteCount
             return events.put(kept)
         }
         events.remove(event.key)

@@ -1,0 +1,22 @@
+extension Queue {
+    /// The messages by their numbers. Unlike a dictionary, it shrinks, and a change during a snapshot copies little of it.
+    struct Entries: Sendable {
+        private struct Numbered: SharedTreeElement {
+            let key: UInt64
+            let entry: Entry
+        }
+
+        private var tree = SharedTree<Numbered>()
+
+        var count: Int { tree.count }
+        var isEmpty: Bool { count == 0 }
+
+        subscript(id: UInt64) -> Entry? {
+            get { tree[id]?.entry }
+            set { if let newValue { tree.put(Numbered(key: id, entry: newValue)) } else { tree.remove(id) } }
+        }
+
+        /// Visits the messages from a number on, in order, until `body` returns `false`.
+        func visit(from id: UInt64, _ body: (UInt64, Entry) -> Bool) { tree.visit(from: id) { body($0.key, $0.entry) } }
+    }
+}
