@@ -37,6 +37,8 @@ struct LeastRightsTests {
         history --cluster orders-t
         history --compact 2 --cluster orders-t
         history --raise 9 --cluster orders-t
+        limits --cluster orders-t
+        limits --max-bytes 1000000 --cluster orders-t
         cluster start orders-c --machine counter --size 1
         counter add 1 --cluster orders-c
         counter get --cluster orders-c

@@ -68,8 +68,18 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
     public func process(
         _ command: Machine.Command, timeout: Duration? = nil
     ) async throws -> CommandResult<Machine.Reply> {
+        try await process(item: item { command.encode(into: &$0) }, timeout: timeout)
+    }
+
+    /// A command as the client queues it.
+    package func item(of encode: (inout ByteBuffer) -> Void) -> ByteBuffer {
         var item = ByteBuffer()
-        CommandItem.append(hasSession: client.configuration.exactlyOnce, into: &item) { command.encode(into: &$0) }
+        CommandItem.append(hasSession: client.configuration.exactlyOnce, into: &item) { encode(&$0) }
+        return item
+    }
+
+    @inline(__always)
+    package func process(item: ByteBuffer, timeout: Duration?) async throws -> CommandResult<Machine.Reply> {
         let raw = try await submit(item, .command, timeout)
         return CommandResult(
             reply: try decodeReply(raw.reply, as: Machine.Reply.self, what: "the command was applied, but its reply"),

@@ -13,7 +13,7 @@ struct MachineOptions: ParsableArguments {
         help: ArgumentHelp(
             "A setting of a new queue; may be repeated: deliveries-max (20) until a message is a dead letter, messages-max "
                 + "(1000000) and bytes-max (268435456) of all messages. Of a new tree: max-bytes (2147483648), "
-                + "history-seconds (3600; 0: until a client compacts) and first-revision (1).",
+                + "history-seconds (3600; 0: until a client compacts), history-bytes (268435456) and first-revision (1).",
             valueName: "name=number"))
     var settings: [String] = []
 
@@ -52,8 +52,11 @@ struct MachineOptions: ParsableArguments {
         switch parts[0] {
         case "max-bytes": tree.maxBytes = number
         case "history-seconds": tree.historySeconds = number
+        case "history-bytes": tree.historyBytes = number
         case "first-revision": tree.firstRevision = Int64(number)
-        default: throw ValidationError("--set '\(setting)': a tree has max-bytes, history-seconds and first-revision")
+        default:
+            throw ValidationError(
+                "--set '\(setting)': a tree has max-bytes, history-seconds, history-bytes and first-revision")
         }
     }
 
