@@ -170,7 +170,7 @@ let services: [Target] = [
             "FlotillaText", "FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaStorage",
             "FlotillaWire", "FlotillaServing", arguments, configuration, lifecycle, logging, yams,
         ]),
-    program("FlotillaNodeCommand", in: "Services/node/Main", ["FlotillaNodeService", "FlotillaServing"]),
+    program("FlotillaNodeCommand", in: "Services/node/Main", ["FlotillaNodeService", "FlotillaServing", "CFlotilla"]),
     part(
         "FlotillaControl", in: "Services/ctl/Control",
         [

@@ -36,7 +36,7 @@ final class ChaosTally: Sendable {
                     counts.withLock { $0.unknown += 1 }
                     return nil
                 // Nothing was appended.
-                case .timeout, .noLeader, .unreachable, .busy, .overwritten:
+                case .timeout, .noLeader, .unreachable, .busy, .noRoom, .overwritten:
                     counts.withLock { $0.unanswered += 1 }
                 default:
                     violation("\(name): a command failed: \(error)")

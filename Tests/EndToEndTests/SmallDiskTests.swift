@@ -84,10 +84,14 @@ private struct FullDiskLoad: Sendable {
     let stores: [ChaosStore]
     /// Those that have a single member.
     let single: [ChaosStore]
+    /// One on each node. Their commands are never refused as growth, so they fill the log.
+    let counters: [ClusterClient<Counter>]
     let tally = ChaosTally()
 
     func run(until isOver: @escaping @Sendable () -> Bool) async {
         await withTaskGroup(of: Void.self) { group in
+            let long = Counter.Command(amount: 1, annotation: ByteBuffer(repeating: 0, count: 16_000))
+            for counter in counters { group.addTask { while !isOver() { _ = try? await counter.process(long) } } }
             for store in stores + single {
                 group.addTask { while !isOver() { await store.write(tally) } }
                 group.addTask { while !isOver() { await store.read(tally) } }
@@ -117,16 +121,20 @@ private struct FullDiskScene {
             try await stores[number].lead(on: NodeName("n1"))
         }
         var busy: [ChaosStore] = []
+        var counters: [ClusterClient<Counter>] = []
         var single: [String: ClusterClient<KeyValue>] = [:]
         for node in try cluster.names {
             _ = try await client.startCluster(
                 ClusterName("busy-\(node)"), machine: "kv", nodes: [node], timeout: .seconds(20))
             busy.append(try ChaosStore(client, name: "busy-\(node)", valueBytes: 4_000))
+            let counter = try ClusterName("counter-\(node)")
+            _ = try await client.startCluster(counter, machine: "counter", nodes: [node], timeout: .seconds(20))
+            counters.append(client.cluster(counter, of: Counter.self))
             let name = try ClusterName("single-\(node)")
             _ = try await client.startCluster(name, machine: "kv", nodes: [node], timeout: .seconds(20))
             single[node.description] = client.cluster(name, of: KeyValue.self)
         }
-        load = FullDiskLoad(stores: stores, single: busy)
+        load = FullDiskLoad(stores: stores, single: busy, counters: counters)
         self.single = single
         for node in single.keys { try await put("before", on: node) }
     }

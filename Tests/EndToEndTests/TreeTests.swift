@@ -28,12 +28,14 @@ import Testing
         }
     }
 
-    @Test func `the runbook's way to a larger tree keeps no expiring key, and fails old watches`() async throws {
+    @Test func `the runbook's way to a larger tree keeps its keys, lifetimes and history`() async throws {
         let page = try String(contentsOf: Binaries.repository.appending(path: "docs/runbook.md"), encoding: .utf8)
         let recipe = try #require(page.firstMatch(of: /(?s)## A larger tree.*?```sh(.*?)```/)).1
         try await LocalCluster.with(3) { fleet in
-            try await fleet.must("cluster start shop --machine tree --members n1,n2,n3")
-            for words in ["/a 1", "/a 2", "leader me --ttl 900"] { try await fleet.must("put \(words) --cluster shop") }
+            try await fleet.must("cluster start shop --machine tree --set max-bytes=200 --set history-bytes=5000")
+            for words in ["/a 1", "/leader me --ttl 900"] { try await fleet.must("put \(words) --cluster shop") }
+            #expect(try await fleet.command("put /b 2 --cluster shop").error.contains("the tree is full"))
+            #expect(try await fleet.command("limits --max-bytes 0 --cluster shop").status == 2)
             let setUp = #"cd "$0"; tool=$1 nodes=$2; flotilla() { "$tool" --endpoints "$nodes" --timeout 20 "$@"; }"#
             let ran = try await run(
                 "/bin/sh",
@@ -41,9 +43,11 @@ import Testing
                     "-ec", setUp + recipe, fleet.directory.path(), Binaries.path("flotilla").absoluteURL.path(),
                     fleet.endpointList,
                 ])
-            #expect(ran.status == 0 && ran.error.contains("1 keys have a lifetime, and are left out"), "\(ran.error)")
-            #expect(try await fleet.must("list --cluster shop2") == "/a\t2\n")
-            #expect(try await fleet.command("watch --after 4 --count 1 --cluster shop2").error.contains("compacted"))
+            #expect(ran.output == "max-bytes\t4294967296\nhistory-seconds\t3600\nhistory-bytes\t5000\n", "\(ran.error)")
+            try await fleet.killAndRestartAll()
+            #expect(try await fleet.must("put /b 2 --cluster shop") == "ok index=4\n")
+            #expect(try await fleet.must("tree /leader --cluster shop") == "/leader = me  (ttl 900)\n")
+            #expect(try await fleet.must("watch --after 1 --count 1 --cluster shop") == "2\tput\t/a\t1\n")
         }
     }
 

@@ -502,13 +502,30 @@ tests:
       - {series: 'flotilla_disk_bytes{node="n2"}', values: '100x10'}
       - {series: 'flotilla_wal_disk_free_bytes{node="n3"}', values: '14x10'}
       - {series: 'flotilla_wal_disk_bytes{node="n3"}', values: '100x10'}
+      - {series: 'flotilla_state_bytes{node="n2"}', values: '90x10'}
+      - {series: 'flotilla_history_bytes{node="n2"}', values: '0x10'}
+      - {series: 'flotilla_state_max_bytes{node="n2"}', values: '0x10'}
+      - {series: 'flotilla_state_bytes{node="n3"}', values: '90x10'}
+      - {series: 'flotilla_history_bytes{node="n3"}', values: '20x10'}
+      - {series: 'flotilla_state_max_bytes{node="n3"}', values: '100x10'}
+      - {series: 'flotilla_state_bytes{node="n4"}', values: '90x10'}
+      - {series: 'flotilla_history_bytes{node="n4"}', values: '0x10'}
+      - {series: 'flotilla_state_max_bytes{node="n4"}', values: '100x10'}
+      - {series: 'flotilla_disk_bytes{node="n4"}', values: '100x10'}
+      - {series: 'flotilla_disk_free_bytes{node="n4"}', values: '30x10'}
+      - {series: 'flotilla_disk_reserve_bytes{node="n4"}', values: '25x10'}
+      - {series: 'flotilla_growth_refused{node="n3"}', values: '0x10'}
+      - {series: 'flotilla_growth_refused{node="n4"}', values: '1x10'}
     promql_expr_test:
-      - expr: 'count by (alertname, node) (ALERTS{alertstate="firing", alertname=~".*Filling"})'
+      - expr: 'count by (alertname, node) (ALERTS{alertstate="firing", alertname=~".*Filling|FlotillaGrowthRefused"})'
         eval_time: 8m
         exp_samples:
           - {labels: '{alertname="FlotillaMemoryFilling", node="n1"}', value: 1}
           - {labels: '{alertname="FlotillaDiskFilling", node="n2"}', value: 1}
           - {labels: '{alertname="FlotillaDiskFilling", node="n3"}', value: 1}
+          - {labels: '{alertname="FlotillaDiskFilling", node="n4"}', value: 1}
+          - {labels: '{alertname="FlotillaMemoryFilling", node="n4"}', value: 1}
+          - {labels: '{alertname="FlotillaGrowthRefused", node="n4"}', value: 1}
 
   - name: a text with its values
     interval: 10s

@@ -284,16 +284,27 @@ groups:
             It has reached a limit of disk or memory, which its log names. Its followers fall behind, and clusters that
             need it for a majority refuse commands.
       - alert: FlotillaMemoryFilling
-        expr: flotilla_resident_memory_bytes / flotilla_memory_limit_bytes > 0.8
+        expr: >-
+          flotilla_resident_memory_bytes / flotilla_memory_limit_bytes > 0.8
+          or (flotilla_state_bytes - flotilla_history_bytes) / (flotilla_state_max_bytes > 0) > 0.8
         for: 2m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillamemoryfilling
-          summary: "Node {{ $labels.node }} uses {{ $value | humanizePercentage }} of its memory"
-          description: At the limit the system kills it. The status page shows the largest clusters.
+          summary: "Node {{ $labels.node }} uses {{ $value | humanizePercentage }} of its memory, or of the share for data"
+          description: At the limit it refuses growth, or the system kills it. The status page shows the largest clusters.
+      - alert: FlotillaGrowthRefused
+        expr: flotilla_growth_refused == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/runbook.md#flotillagrowthrefused
+          summary: "The clusters on {{ $labels.node }} have no room to grow"
+          description: Its log says whether memory or disk is short. Reads and deletes still work.
       - alert: FlotillaDiskFilling
         expr: >-
           flotilla_disk_free_bytes / flotilla_disk_bytes < 0.15
+          or (flotilla_disk_free_bytes < 1.5 * flotilla_disk_reserve_bytes) / flotilla_disk_bytes
           or flotilla_wal_disk_free_bytes / flotilla_wal_disk_bytes < 0.15
         for: 5m
         labels: {severity: warning}

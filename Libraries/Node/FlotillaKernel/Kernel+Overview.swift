@@ -81,7 +81,7 @@ extension Kernel {
             NamedValue("clock_jumps_total", counters.clockJumps),
             NamedValue("segment_max_entries", UInt64(clamping: configuration.segmentMaxEntries)),
             NamedValue("segment_max_bytes", UInt64(clamping: configuration.segmentMaxBytes)),
-        ] + catalogueValues + hostValues + walStatus.values
+        ] + roomValues + catalogueValues + hostValues + walStatus.values
     }
 
     /// How many connections that are in use show nobody's certificate.
@@ -156,6 +156,7 @@ extension Kernel {
             NamedValue("segments", UInt64(server.storage.segments.segments.count)),
             NamedValue("segment_bytes", server.storage.segments.segments.reduce(0) { $0 + $1.fileBytes }),
             NamedValue("live_bytes", UInt64(server.liveBytes)),
+            NamedValue("state_bytes", UInt64(stateBytes(of: server))),
             NamedValue("waiting_queries", UInt64(server.reads.count)),
             NamedValue("commit_latency_nanoseconds", server.commitClock.latest),
         ]

@@ -38,6 +38,7 @@ import NIOCore
 /// - `Connections`: frames in and out
 /// - `Sending`: how clusters share the connection to another node
 /// - `Answers`: how they share the memory for answers, and the work that waits for it
+/// - `Room`: how they share the node's memory and disk, and what is refused near a limit
 /// - `Access`: who may send them
 /// - `Peers`: other nodes, and whether they are up
 /// - `Fleet`: the roster of all nodes, their marks and format levels
@@ -146,7 +147,7 @@ public final class Kernel {
 
     // MARK: Answers
 
-    let answerRoom = AnswerRoom()
+    let answerRoom: AnswerRoom
     var waitingWork = WaitingWork()
     var rechecks = Rechecks()
 
@@ -271,6 +272,7 @@ public final class Kernel {
     var walStatus = WALStatus()
     var closedFiles = ClosedLogFiles()
     var disk: DiskHealth
+    var room: NodeRoom
     /// Since when the node has no room for commands, on disk or in memory; `nil` while it has.
     var fullSince: Instant?
     /// Whether that has lasted for long enough that others should lead. Pings say so.
@@ -336,6 +338,8 @@ public final class Kernel {
         walStatus.lastBatch = recovered.start.lastBatch
         self.configuration = configuration
         storagePolicies = StoragePolicies(configuration)
+        room = NodeRoom(configuration)
+        answerRoom = AnswerRoom(limit: configuration.memoryPlan?.answers ?? .max)
         var registry = registry
         registry.register(hidden: Catalogue.self)
         self.registry = registry
@@ -368,7 +372,7 @@ public final class Kernel {
             if peer.address != seed.address { peer.seedAddress = seed.address }
         }
         for server in recovered.lost { quarantine(server, because: server.damage?.description) }
-        for server in recovered.servers { recover(server) }
+        for server in inOrderOfRecovery(recovered.servers) { recover(server) }
         recoverDeletions(of: recovered)
         counters.serversRecovered = UInt64(recovered.servers.count { !$0.creation.clusterName.isCatalogue })
         logFilesClosed(recovered.closedFiles)
@@ -376,6 +380,7 @@ public final class Kernel {
         for uid in recovered.deletedDirectories { start(.removeServer(keeping: nil), of: uid, .removal) }
         saveApprovals()
         updatePlanner()
+        updateRoom()
     }
 
     // MARK: Leadership

@@ -61,6 +61,19 @@ public struct KernelConfiguration: Sendable {
 
     // MARK: Memory and the write-ahead log
 
+    /// The memory that the node may use, at least 256 MiB; `nil` for no limit. Half of it is for the states of its machines,
+    /// and leaders refuse commands that would exceed that. Setting it lowers `memoryTableBytes` to an eighth of it.
+    public var memoryMaxBytes: Int? {
+        didSet {
+            guard let memoryPlan else { return }
+            memoryTableBytes = min(memoryTableBytes, memoryPlan.entries)
+            // A restart reads the entries of all log files into memory.
+            extraLogFiles = min(extraLogFiles, max(0, memoryPlan.limit / 4 / logFileBytes - logFilesBehind))
+        }
+    }
+    package var memoryPlan: MemoryPlan? { memoryMaxBytes.map(MemoryPlan.init) }
+    /// The length of a file of the write-ahead log.
+    package var logFileBytes = 64 << 20
     /// How many bytes of entries all servers together may hold in memory. Then leaders refuse new commands as `busy`,
     /// and followers take none.
     public var memoryTableBytes = 1 << 30

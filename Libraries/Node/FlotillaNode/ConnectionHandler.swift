@@ -23,9 +23,15 @@ final class ConnectionHandler: ChannelInboundHandler {
     private var isAdmitted = false
 
     /// Whether the client is not read from, because it does not read its responses.
-    private var isPaused = false
+    private var isPaused = false { didSet { updateReading() } }
+    /// The length of the unfinished frame, if it needs the node's `UploadRoom`, and whether it still waits for that.
+    private var uploadBytes = 0
+    private var waitsForUpload = false
+    private var uploadTimer: Scheduled<Void>?
     /// A client is paused above this many unsent bytes.
     private static let pausingBytes = 8 << 20
+    /// With a memory limit, further clients read 64 KiB at a time and not 1 MiB, since a channel keeps its buffers.
+    private static let fewConnections = 32
     private var isFlushing = false
     private var backlogTimer: Scheduled<Void>?
 
@@ -49,8 +55,12 @@ final class ConnectionHandler: ChannelInboundHandler {
         guard let link else { return }
         var buffer = take(unwrapInboundIn(data))
         do {
+            let before = buffer.readableBytes
             try runtime.received(&buffer, on: link)
             keep(buffer)
+            if runtime.uploads != nil, link.isFromClient, uploadBytes == 0 || buffer.readableBytes < before {
+                reserveUpload(Int(buffer.peekInteger(endianness: .little, as: UInt32.self) ?? 0))
+            }
         } catch {
             // The other side breaks the protocol. What a client has asked for before that is answered.
             if link.isFromClient { flush(link) }
@@ -62,6 +72,11 @@ final class ConnectionHandler: ChannelInboundHandler {
     /// Takes a client that has just said that it is one, or refuses it if the room is needed for nodes.
     private func admit(context: ChannelHandlerContext) {
         isAdmitted = true
+        if runtime.uploads != nil, runtime.connectionCount > Self.fewConnections {
+            // A channel that is closing needs no option.
+            try? context.channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
+            try? context.channel.syncOptions?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator())
+        }
         guard !runtime.hasRoom(forClient: true) else { return }
         refuse(FlotillaError(.refused, "the node has as many connections as it can take"), context: context)
     }
@@ -88,6 +103,37 @@ final class ConnectionHandler: ChannelInboundHandler {
         unfinished = kept
     }
 
+    private func updateReading() {
+        // A channel that is closing needs no option.
+        try? context?.channel.syncOptions?.setOption(.autoRead, value: !isPaused && !waitsForUpload)
+    }
+
+    private func reserveUpload(_ length: Int) {
+        let bytes = length > UploadRoom<ConnectionHandler>.freeBytes ? min(length, Limits.frameBytes) : 0
+        guard bytes > 0 || uploadBytes > 0 else { return }
+        uploadBytes = bytes
+        waitsForUpload = bytes > 0
+        uploadTimer?.cancel()
+        for handler in runtime.uploads?.reserve(bytes, for: self) ?? [] {
+            handler.waitsForUpload = false
+            handler.updateReading()
+            handler.watchUpload()
+        }
+        updateReading()
+    }
+
+    /// Closes the connection if its frame stalls while others wait for the room.
+    private func watchUpload() {
+        let arrived = unfinished?.readableBytes
+        uploadTimer = context?.eventLoop.assumeIsolated().scheduleTask(in: .seconds(2)) { [self] in
+            guard let context, unfinished?.readableBytes == arrived, runtime.uploads?.isWanted == true else {
+                return watchUpload()
+            }
+            refuse(
+                FlotillaError(.busy, "a long frame has stalled, and other clients need its memory"), context: context)
+        }
+    }
+
     /// Tells the other side why, and closes the connection.
     private func refuse(_ error: FlotillaError, context: ChannelHandlerContext) {
         closeReason = error.message
@@ -105,6 +151,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     func channelInactive(context: ChannelHandlerContext) {
         self.context = nil
         backlogTimer?.cancel()
+        reserveUpload(0)
         if let link { runtime.closed(link, reason: closeReason) }
         link = nil
         context.fireChannelInactive()
@@ -134,11 +181,7 @@ final class ConnectionHandler: ChannelInboundHandler {
         // Options fail only on a channel that is closing.
         let bytes = channel.isWritable ? 0 : (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
         runtime.kernel.socketHolds(bytes, of: link)
-        if link.isFromClient, isPaused != (bytes > Self.pausingBytes) {
-            isPaused.toggle()
-            // A channel that is closing needs no option.
-            try? channel.syncOptions?.setOption(.autoRead, value: !isPaused)
-        }
+        if link.isFromClient, isPaused != (bytes > Self.pausingBytes) { isPaused.toggle() }
         guard bytes > 0, backlogTimer == nil else { return }
         // The channel does not report progress above its low water mark.
         backlogTimer = channel.eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(250)) {

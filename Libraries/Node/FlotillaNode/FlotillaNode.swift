@@ -225,9 +225,11 @@ public final class FlotillaNode: Service {
         let identity = Hello.Node(
             id: storage.directory.nodeID, name: configuration.name, incarnation: storage.directory.incarnation,
             address: configuration.advertise ?? listening)
+        var reading = SegmentReadLimits(openFiles: ConnectionLimit().segments)
+        reading.indexBytes = min(reading.indexBytes, configuration.kernel.memoryPlan?.segmentIndexes ?? .max)
         let worker = StorageWorker(
             dataDirectory: storage.directory.path, limits: storage.segmentLimits,
-            reading: SegmentReadLimits(openFiles: ConnectionLimit().segments), files: storage.files)
+            reading: reading, files: storage.files)
         let loop = listener.eventLoop
         let directoryStart = storage.directory.start
         let (configuration, machines, logger) = (configuration, machines, logger)
@@ -253,7 +255,8 @@ public final class FlotillaNode: Service {
             runtime.value = created
             if let access = files.access { created.enforce(access) }
             created.showSecurity()
-            created.watchResources(dataDirectory: storage.directory.path, logDirectory: storage.settings.directory)
+            created.resources = ResourceWatch(of: created, configuration, storage, threads, on: loop)
+            created.uploads = configuration.kernel.memoryPlan.map { UploadRoom(limit: $0.uploads) }
             created.start()
         }.get()
         try await listener.setOption(.autoRead, value: true).get()

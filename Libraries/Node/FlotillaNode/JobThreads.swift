@@ -33,14 +33,12 @@ final class JobThreads: Sendable {
         identification.withLock { $0 = task }
     }
 
-    /// Measures memory and disks, and passes the result to `then` on a background thread.
-    func measureResources(
-        dataDirectory: String, logDirectory: String, then: @escaping @Sendable (ResourceUse) -> Void
-    ) {
+    /// Runs a short piece of work that may block.
+    func runSoon(_ work: @escaping @Sendable () -> Void) {
         running.withLock { $0 += 1 }
         // The other threads may be busy with one file for seconds.
         Task(executorPreference: reading.executor) { [running] in
-            then(ResourceUse.measure(dataDirectory: dataDirectory, logDirectory: logDirectory))
+            work()
             running.withLock { $0 -= 1 }
         }
     }

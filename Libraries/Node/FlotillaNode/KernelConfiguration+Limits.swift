@@ -25,6 +25,7 @@ extension KernelConfiguration {
         try Self.check("raft.followerWindowEntries", raft.followerWindowEntries, atLeast: 1)
         try Self.check("applyBytesPerTurn", applyBytesPerTurn)
         try Self.check("sessionsPerCluster", sessionsPerCluster)
+        try Self.check("memoryMaxBytes", memoryMaxBytes ?? .max, atLeast: MemoryPlan.leastLimit)
         try Self.check("memoryTableBytes", memoryTableBytes, atLeast: 1)
         try Self.check("flushBytes", flushBytes)
         try Self.check("logFilesBehind", logFilesBehind)

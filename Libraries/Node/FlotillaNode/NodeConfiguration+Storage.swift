@@ -31,6 +31,7 @@ extension NodeConfiguration {
         // The receiver refuses longer frames. The difference leaves room for the fields around the entries.
         kernel.raft.appendBytes = min(kernel.raft.appendBytes, Limits.frameBytes - 4_096)
         kernel.dataDirectory = dataDirectory
+        kernel.logFileBytes = walFileBytes
         kernel.segmentMaxBytes = segmentMaxBytes
         kernel.segmentMaxEntries = segmentMaxEntries
         return kernel

@@ -47,6 +47,8 @@ public struct NodeConfiguration: Sendable {
     /// A file that says what clients may do, by the names in their certificates. `nil` by default: everything. It may change
     /// while the node runs.
     public var accessFile: String?
+    /// Whether the process runs only this node. The node then trims the heap, and counts all resident memory as its own.
+    package var ownsProcess = false
     /// Timeouts, limits and policies of the kernel.
     public var kernel = KernelConfiguration()
 

@@ -33,8 +33,10 @@ final class NodeRuntime {
     let security: NodeSecurity?
     /// The metrics that the kernel does not count itself.
     var securityValues: [NamedValue] = [] { didSet { kernel.hostValues = securityValues + resourceValues } }
-    private var resourceValues: [NamedValue] = [] { didSet { kernel.hostValues = securityValues + resourceValues } }
-    private var nextMeasurement: Scheduled<Void>?
+    var resourceValues: [NamedValue] = [] { didSet { kernel.hostValues = securityValues + resourceValues } }
+    var resources: ResourceWatch?
+    /// `nil` without a memory limit.
+    var uploads: UploadRoom<ConnectionHandler>?
     private var connections: [LinkID: ConnectionHandler] = [:]
     private var connectionLimit = ConnectionLimit()
     private var isTurnScheduled = false
@@ -90,22 +92,6 @@ final class NodeRuntime {
         }
     }
 
-    /// Measures the process's memory and the node's disks once a second, until the node stops.
-    func watchResources(dataDirectory: String, logDirectory: String) {
-        let bound = NIOLoopBound(self, eventLoop: loop)
-        let loop = loop
-        threads.measureResources(dataDirectory: dataDirectory, logDirectory: logDirectory) { use in
-            loop.execute {
-                let runtime = bound.value
-                guard !runtime.isStopped else { return }
-                runtime.resourceValues = use.values
-                runtime.nextMeasurement = runtime.isolated.scheduleTask(in: .seconds(1)) {
-                    runtime.watchResources(dataDirectory: dataDirectory, logDirectory: logDirectory)
-                }
-            }
-        }
-    }
-
     // MARK: Events
 
     /// - Parameters:
@@ -120,6 +106,8 @@ final class NodeRuntime {
         scheduleTurn()
         return link
     }
+
+    var connectionCount: Int { connections.count }
 
     /// Whether the node can have one more connection, or the client at the other end of a new one.
     func hasRoom(forClient isClient: Bool) -> Bool {
@@ -308,7 +296,7 @@ final class NodeRuntime {
         kernel.sayGoodbye()
         performOutput()
         isStopped = true
-        nextMeasurement?.cancel()
+        resources?.stop()
         wakeUp?.cancel()
         for connection in connections.values { connection.close() }
     }

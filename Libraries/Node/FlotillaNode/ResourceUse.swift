@@ -1,3 +1,4 @@
+import CFlotilla
 import FlotillaWire
 
 #if canImport(Glibc)
@@ -22,11 +23,11 @@ struct ResourceUse: Sendable {
     /// Asks the system. That may wait for a disk.
     static func measure(dataDirectory: String, logDirectory: String) -> ResourceUse {
         let page = UInt64(clamping: sysconf(Int32(_SC_PAGESIZE)))
-        let resident = text(of: "/proc/self/statm")?.split(separator: " ").dropFirst().first.flatMap { UInt64($0) }
+        let resident = flotilla_resident_bytes()
         let host = UInt64(clamping: sysconf(Int32(_SC_PHYS_PAGES))) &* page
         let limits = [host, limitOfControlGroup(reading: text(of:)) ?? 0].filter { $0 > 0 }
         return ResourceUse(
-            residentBytes: resident.map { $0 &* page }, memoryLimitBytes: limits.min(),
+            residentBytes: resident > 0 ? resident : nil, memoryLimitBytes: limits.min(),
             dataDisk: disk(of: dataDirectory),
             logDisk: disk(of: logDirectory))
     }

@@ -24,7 +24,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
                 "LOG_TAIL_ENTRIES", "MAJOR_COMPACTION_INTERVAL", "WAL_MAX_SIZE_BYTES", "WAL_MAX_TOTAL_BYTES",
                 "WAL_PREPARED_FILES", "WAL_MAX_FILES_BEHIND", "WAL_COMPUTE_CHECKSUMS", "WAL_SYNC_METHOD",
                 "WAL_WRITE_STRATEGY", "MEMORY_TABLE_MAX_BYTES", "COMMAND_MAX_BYTES", "SESSION_LEASE_SECONDS",
-                "ELECTION_TIMEOUT_MS",
+                "ELECTION_TIMEOUT_MS", "MEMORY_MAX_BYTES",
                 "SESSIONS_PER_CLUSTER", "KEEP_DISCARDED_DAYS", "REBUILD_AFTER_SECONDS", "AUTO_HEAL",
                 "REPLACE_AFTER_SECONDS", "MACHINE_UPGRADE",
                 "HALT_DIFFERING", "DISK_STALL_LIMIT_SECONDS", "DISK_HANG_LIMIT_SECONDS", "CLUSTER_SETTINGS",
@@ -40,7 +40,7 @@ package enum VariableReader: String, CaseIterable, Sendable {
             Self.ofServices + [
                 "CLUSTER", "STORE", "STORE_BY_CERTIFICATE", "NEVER_CREATE", "ADVERTISE_CLIENT_URL", "NAME", "HOME",
                 "ACCESS_FILE",
-                "PROGRESS_INTERVAL_SECONDS", "BUFFER_MAX_BYTES", "METRICS_LISTEN",
+                "PROGRESS_INTERVAL_SECONDS", "BUFFER_MAX_BYTES", "MEMORY_MAX_BYTES", "METRICS_LISTEN",
             ]
         case .storeNode: ["LISTEN", "NAME", "DATA_DIR", "CERTS_DIR", "ACCESS_FILE", "TLS", "STORE_ID"]
         case .storeService: ["STORE_ID"]

@@ -140,7 +140,7 @@ extension NodeOverview.Server {
     subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
 
     /// The bytes that its machine's limit counts, or else those that its state needs on disk.
-    var size: UInt64 { self["queue_bytes"] ?? self["live_bytes"] ?? 0 }
+    var size: UInt64 { self["queue_bytes"] ?? self["tree_used_bytes"] ?? self["live_bytes"] ?? 0 }
     var limit: UInt64? { self["tree_max_bytes"] ?? self["queue_bytes_max"] }
 
     /// How much of its machine's nearest limit is used; `nil` without a limit.

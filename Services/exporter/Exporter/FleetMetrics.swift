@@ -93,7 +93,9 @@ struct FleetMetrics {
         }
         addWorst("flotilla_tree_used_ratio", "The share of max-bytes that a tree uses, if above half.", above: 0.5) {
             server in
-            let used = Double(server["tree_live_bytes"] ?? 0) + Double(server["tree_history_bytes"] ?? 0)
+            let used =
+                server["tree_used_bytes"].map { Double($0) } ?? Double(server["tree_live_bytes"] ?? 0)
+                + Double(server["tree_history_bytes"] ?? 0)
             return used / Double(max(1, server["tree_max_bytes"] ?? 1))
         }
         addWorst("flotilla_tree_compacted_triggers", MetricHelp.text(for: "tree_compacted_triggers"), above: 0) {

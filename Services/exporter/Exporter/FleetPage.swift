@@ -140,6 +140,7 @@ enum FleetPage {
             if (!node.isUp) { card.append(make("p", node.failure || "it does not answer", "problem")); return card; }
             const list = make("dl"), r = rates[node.name];
             for (const [label, used, all] of [["memory", node.residentBytes, node.memoryLimitBytes],
+              ["data in memory", node.stateBytes, node.stateMaxBytes],
               ["disk", node.diskBytes - node.diskFreeBytes, node.diskBytes]])
               if (used >= 0 && all) list.append(make("dt", label), make("dd", bytes(used) + " of " + bytes(all)), meter(used / all));
             for (const [label, value] of [["servers, leaders", whole(node.servers) + ", " + whole(node.leaders)],

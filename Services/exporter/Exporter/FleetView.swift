@@ -20,6 +20,8 @@ struct FleetView: Encodable {
         var release: String?
         var residentBytes: UInt64?
         var memoryLimitBytes: UInt64?
+        var stateBytes: UInt64?
+        var stateMaxBytes: UInt64?
         /// Of the fuller disk, if the write-ahead log has one of its own.
         var diskBytes: UInt64?
         var diskFreeBytes: UInt64?
@@ -129,6 +131,7 @@ extension FleetView.Node {
             writtenBytes: overview?["wal_written_bytes_total"] ?? 0,
             memoryBytes: overview?["memory_table_bytes"] ?? 0, release: overview?.release.map { "\($0)" },
             residentBytes: overview?["resident_memory_bytes"], memoryLimitBytes: overview?["memory_limit_bytes"],
+            stateBytes: overview?["state_bytes"], stateMaxBytes: overview?["state_max_bytes"],
             diskBytes: disk?.bytes, diskFreeBytes: disk?.free, lag: lag,
             lastSync: Double(overview?["wal_last_sync_nanoseconds"] ?? 0) / 1e9,
             latencyBounds: latency?.bounds.map { Double($0) / 1e9 } ?? [], latencyCounts: latency?.counts ?? [],
@@ -137,6 +140,7 @@ extension FleetView.Node {
 
     private static func problems(of overview: NodeOverview) -> [String] {
         var problems: [String] = []
+        if overview["growth_refused"] == 1 { problems.append("no room to grow") }
         if overview["wal_disk_full"] == 1 { problems.append("disk full") }
         if overview["data_disk_full"] == 1 { problems.append("no room for segments and snapshots") }
         if overview["wal_limit_reached"] == 1 { problems.append("log limit reached") }

@@ -64,7 +64,10 @@ package struct NodeCommand: AsyncParsableCommand {
     @Option(help: "true or false, without effect: entries are always verified.") var walComputeChecksums: String?
     @Option(help: "auto, datasync, sync or o_sync (default auto).") var walSyncMethod: String?
     @Option(help: "default or o_sync: the old name of --wal-sync-method.") var walWriteStrategy: String?
-    @Option(help: "Entries in memory; above it commands are refused (default 1073741824).")
+    @Option(
+        help: "The memory that the node may use. Half is for data; above that, growth is refused (default: no limit).")
+    var memoryMaxBytes: String?
+    @Option(help: "Entries in memory; above it commands are refused (default 1073741824, or an eighth of the memory).")
     var memoryTableMaxBytes: String?
     @Option(help: "Longest command (default 8388608, at most 16777216).") var commandMaxBytes: String?
     @Option(
@@ -120,7 +123,7 @@ package struct NodeCommand: AsyncParsableCommand {
             (.walMaxTotal, walMaxTotalBytes), (.walPreparedFiles, walPreparedFiles),
             (.walMaxFilesBehind, walMaxFilesBehind),
             (.walComputeChecksums, walComputeChecksums), (.walSyncMethod, walSyncMethod),
-            (.walWriteStrategy, walWriteStrategy), (.memoryTableMax, memoryTableMaxBytes),
+            (.walWriteStrategy, walWriteStrategy), (.memoryMax, memoryMaxBytes), (.memoryTableMax, memoryTableMaxBytes),
             (.commandMax, commandMaxBytes), (.electionTimeout, electionTimeoutMs), (.sessionLease, sessionLeaseSeconds),
             (.sessionsPerCluster, sessionsPerCluster), (.keepDiscardedDays, keepDiscardedDays),
             (.rebuildAfter, rebuildAfterSeconds), (.autoHeal, autoHeal), (.replaceAfter, replaceAfterSeconds),

@@ -33,6 +33,8 @@ struct NodeSettings {
         let (method, strategy) = try Self.syncMethods(layers)
         if let method = method ?? strategy { node.walSyncMethod = method }
         try Self.setStorage(&node, layers)
+        node.ownsProcess = true
+        node.kernel.memoryMaxBytes = try Self.size(.memoryMax, layers, atLeast: MemoryPlan.leastLimit, atMost: 1 << 50)
         if let size = try layers.size(.memoryTableMax) { node.kernel.memoryTableBytes = size }
         if let size = try layers.size(.commandMax) {
             guard size <= Limits.commandBytesMax else {
@@ -49,7 +51,7 @@ struct NodeSettings {
         logFormat = try layers.choice(.logFormat, [("text", .text), ("json", .json)]) ?? .text
     }
 
-    /// What is set and has no effect.
+    /// What is set and has no effect, or not the whole.
     static func notes(on layers: SettingLayers) throws -> [String] {
         var notes = try ClusterSettingsText.notes(on: layers)
         if case (let method?, let strategy?) = try syncMethods(layers), method != strategy {
@@ -57,6 +59,15 @@ struct NodeSettings {
         }
         if try computesChecksums(layers) == false {
             notes.append("wal-compute-checksums has no effect: entries are always verified")
+        }
+        if let limit = try layers.size(.memoryMax) {
+            if limit < 1 << 30 {
+                notes.append("memory-max-bytes is below 1 GiB, so buffers may take the node above it")
+            }
+            if try layers.size(.memoryTableMax) ?? 0 > limit / 8 {
+                notes.append(
+                    "memory-table-max-bytes is above an eighth of memory-max-bytes, so the node may exceed that")
+            }
         }
         return notes
     }

@@ -27,6 +27,7 @@ enum SettingKey: String, CaseIterable {
     case walComputeChecksums = "wal-compute-checksums"
     case walSyncMethod = "wal-sync-method"
     case walWriteStrategy = "wal-write-strategy"
+    case memoryMax = "memory-max-bytes"
     case memoryTableMax = "memory-table-max-bytes"
     case commandMax = "command-max-bytes"
     case electionTimeout = "election-timeout-ms"

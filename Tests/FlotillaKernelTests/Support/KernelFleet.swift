@@ -419,10 +419,10 @@ final class KernelFleet {
     // MARK: Clusters
 
     /// Connects a client to a node.
-    func client(of node: Node, as speaker: Speaker = .anybody) -> TestClient {
+    func client(of node: Node, as speaker: Speaker = .anybody, features: UInt64 = 0) -> TestClient {
         let client = TestClient(fleet: self, node: node)
         connect(client, to: node, as: speaker)
-        client.hello()
+        client.hello(features: features)
         return client
     }
 

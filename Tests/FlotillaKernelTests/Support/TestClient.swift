@@ -31,8 +31,8 @@ final class TestClient {
         do { try node.kernel.receive(&buffer, on: link) } catch { Issue.record("\(error)") }
     }
 
-    func hello() {
-        send { $0.writeFrame(.hello) { Hello(role: .client(1)).encode(into: &$0) } }
+    func hello(features: UInt64 = 0) {
+        send { $0.writeFrame(.hello) { Hello(role: .client(1), features: features).encode(into: &$0) } }
         fleet.settle()
     }
 

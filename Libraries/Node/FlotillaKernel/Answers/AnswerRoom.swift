@@ -1,7 +1,7 @@
 import DequeModule
 import FlotillaWire
 
-/// The memory that a node spends on answering clients: 128 MiB, shared among flows.
+/// The memory that a node spends on answering clients: 64 to 128 MiB, shared among flows.
 ///
 /// Requests that wait get one half. Reads from segments and unsent output get the other, so answering always proceeds.
 final class AnswerRoom {
@@ -13,7 +13,6 @@ final class AnswerRoom {
     static let freeBytes = 16 << 10
     /// About the memory that a waiting request takes beside its body.
     static let requestBytes = 256
-    private static let halfBytes = 64 << 20
     private static let readsPerNode = 16
     private static let readsPerFlow = 8
 
@@ -23,12 +22,20 @@ final class AnswerRoom {
         fileprivate var bytes = 0
     }
 
-    private var requests = Share(limit: halfBytes)
-    private var output = Share(limit: halfBytes)
+    private let halfBytes: Int
+    private var requests: Share
+    private var output: Share
     private var reads: [(job: UInt64, flow: Int)] = []
     /// The connections whose output is counted.
     private(set) var links: [Link] = []
     private var hasReleased = false
+
+    init(limit: Int) {
+        // Each half must have room for the longest frame.
+        halfBytes = min(max(limit / 2, 32 << 20), 64 << 20)
+        requests = Share(limit: halfBytes)
+        output = Share(limit: halfBytes)
+    }
 
     var usedBytes: Int { requests.used + output.used }
 
@@ -62,7 +69,7 @@ final class AnswerRoom {
     }
 
     /// Whether some flows may be waiting for room.
-    var isShort: Bool { output.used + Limits.frameBytes > Self.halfBytes - Self.halfBytes / 32 }
+    var isShort: Bool { output.used + Limits.frameBytes > halfBytes - halfBytes / 32 }
 
     /// Counts what a flow has just written to a client.
     @inline(__always)

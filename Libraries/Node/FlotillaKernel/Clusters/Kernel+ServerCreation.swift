@@ -60,7 +60,9 @@ extension Kernel {
         }
         try check(member, of: request)
         // A leaving node may have to coordinate a census.
-        if let refusal = (request.name.isCatalogue ? nil : refusalOfMembers(on: identity.id, named: identity.name))
+        if let refusal =
+            (request.name.isCatalogue
+                ? nil : refusalOfMembers(on: identity.id, named: identity.name) ?? refusalOfNewServer)
             ?? refusal(ofLevel: request.initial.formatLevel, on: identity.id, named: identity.name)
         {
             throw refusal

@@ -50,6 +50,7 @@ extension Kernel {
         server.commitClock.applied(through: server.applied, at: now, into: &commitLatency)
         if !server.isPlain || !effects.list.isEmpty { followUp(effects, of: server) }
         if isCompared, server.failure == nil { compare(server) }
+        if let plan = room.capacity.plan { haltIfTooLarge(server, plan) }
         takeSnapshotIfDue(of: server)
         return server.applied < target && hasMoreToApply(server)
     }

@@ -54,10 +54,38 @@ extension Kernel {
                 + "upgrade is finished")
     }
 
-    /// The offsets of those items of a `commands` frame that the machine traps on, as far as it must be tried.
-    func trappingItems(in items: ByteBuffer, count: Int, at version: MachineVersion, of server: HostedServer) -> [Int] {
-        guard mustRehearse(for: server) else { return [] }
-        var commands: [(offset: Int, bytes: ByteBuffer)] = []
+    /// The errors for those items of a `commands` frame that the machine traps on, or that need room which is not there. The
+    /// keys are their offsets.
+    @inline(never)
+    func refusals(
+        in items: ByteBuffer, count: Int, at version: MachineVersion, of server: HostedServer, on link: Link
+    ) -> [Int: FlotillaError] {
+        let bytes = items.readableBytes
+        let noRoom = room.gate.isNearLimit(adding: bytes) ? refusalOfGrowth(by: bytes, of: server, on: link) : nil
+        guard noRoom != nil || mustRehearse(for: server) else { return [:] }
+        let commands = Self.commands(in: items, count: count)
+        var refusals: [Int: FlotillaError] = [:]
+        if mustRehearse(for: server) {
+            for position in trapping(commands: commands.map(\.bytes), at: version, of: server) {
+                refusals[commands[position].offset] = trapped(server, on: "command")
+            }
+        }
+        guard let noRoom else { return refusals }
+        let sessions = server.machine.sessions
+        for command in commands
+        where refusals[command.offset] == nil && command.session.map(sessions.hasApplied) != true {
+            guard server.machine.mayGrow(command.bytes, at: version) else { continue }
+            refusals[command.offset] = noRoom
+            server.counters.busyRejections += 1
+        }
+        return refusals
+    }
+
+    /// The items of a frame, up to the first that is broken.
+    private static func commands(
+        in items: ByteBuffer, count: Int
+    ) -> [(offset: Int, session: CommandPrefix.Session?, bytes: ByteBuffer)] {
+        var commands: [(Int, CommandPrefix.Session?, ByteBuffer)] = []
         var offset = 0
         for _ in 0..<count {
             let start = items.readerIndex + offset
@@ -65,11 +93,12 @@ extension Kernel {
                 var body = items.getSlice(at: start + CommandBatch.itemByteCount, length: Int(length)),
                 let prefix = body.withUnsafeReadableBytes({ CommandPrefix.length(in: $0) })
             else { break }
+            let session = body.withUnsafeReadableBytes { CommandPrefix.session(in: $0) }
             body.moveReaderIndex(forwardBy: prefix)
-            commands.append((offset, body))
+            commands.append((offset, session, body))
             offset += CommandBatch.itemByteCount + Int(length)
         }
-        return trapping(commands: commands.map(\.bytes), at: version, of: server).map { commands[$0].offset }
+        return commands
     }
 
     /// The positions of those commands that the machine traps on when it reads them.

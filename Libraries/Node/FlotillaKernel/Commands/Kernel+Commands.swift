@@ -59,16 +59,16 @@ extension Kernel {
         let items: ByteBuffer
         let check: CommandCheck
         let knowsSessions: Bool
-        /// The offsets of the items that the machine traps on.
-        let trapping: [Int]
+        /// The errors for items that were checked ahead, by their offsets.
+        let refusals: [Int: FlotillaError]?
         var appended: [AppendedItem] = []
         /// The commands that are too long for this node, come too early, or can't be read.
         var refused: [(correlation: UInt64, error: FlotillaError)] = []
         var fault: ItemFault?
     }
 
-    /// Appends commands to the log. Those that are too long for this node, come too early, or can't be read are rejected
-    /// alone.
+    /// Appends commands to the log. Those that are too long for this node, come too early, can't be read, or find no
+    /// room are rejected alone.
     ///
     /// - Returns: how many bytes the items had.
     /// - Throws: `WireError` for a broken item. The commands before it are appended.
@@ -81,7 +81,8 @@ extension Kernel {
         let check = commandCheck(of: server)
         var intake = Intake(
             items: items, check: check, knowsSessions: knowsSessions(server),
-            trapping: trappingItems(in: items, count: count, at: check.version, of: server))
+            refusals: mustRehearse(for: server) || room.gate.isNearLimit(adding: items.readableBytes)
+                ? refusals(in: items, count: count, at: check.version, of: server, on: link) : nil)
         let time = entryTime(for: server)
         let term = server.core.term
         items.withUnsafeReadableBytes { bytes in
@@ -106,6 +107,7 @@ extension Kernel {
             server.counters.commands += UInt64(taken)
             server.commitClock.appended(through: first + (taken - 1), count: taken, at: now)
             server.counters.commandBytes += UInt64(position)
+            if intake.refused.isEmpty { room.gate.charge(position) }
         }
         if !intake.appended.isEmpty { answerAppended(intake.appended, of: server, to: link) }
         server.counters.rejectedCommands += UInt64(intake.refused.count)
@@ -183,8 +185,8 @@ extension Kernel {
             // Its client wants an answer as soon as it is appended. That would be wrong if the session has ended.
             let reason = "\(server.creation.id) has just begun to lead, and can't say yet which sessions have ended"
             error = FlotillaError(.busy, reason)
-        } else if intake.trapping.contains(position) {
-            error = trapped(server, on: "command")
+        } else if let refusal = intake.refusals?[position] {
+            error = refusal
         } else {
             return false
         }
@@ -211,7 +213,9 @@ extension Kernel {
         room: Int, term: Term, time: UInt64, into server: HostedServer, link: Link, _ intake: inout Intake
     ) {
         let machine = server.machine
-        let (knowsSessions, mayTrap, mark) = (intake.knowsSessions, !intake.trapping.isEmpty, intake.check.mark)
+        let (knowsSessions, hasRefusals, mark) = (
+            intake.knowsSessions, intake.refusals?.isEmpty == false, intake.check.mark
+        )
         var taken = 0
         var next = position
         let start = index
@@ -249,7 +253,9 @@ extension Kernel {
                     break
                 }
                 // `skipIfRefused` takes it.
-                if !knowsSessions && Self.isAppendOfSession(body) || mayTrap && intake.trapping.contains(next) { break }
+                if !knowsSessions && Self.isAppendOfSession(body) || hasRefusals && intake.refusals?[next] != nil {
+                    break
+                }
                 let correlation = UInt64(littleEndian: item.loadUnaligned(fromByteOffset: 8, as: UInt64.self))
                 if !machine.recognizes(UnsafeRawBufferPointer(rebasing: body[prefix...])) {
                     let offset = intake.items.readerIndex + next + CommandBatch.itemByteCount + prefix

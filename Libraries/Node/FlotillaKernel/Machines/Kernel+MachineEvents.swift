@@ -61,6 +61,7 @@ extension Kernel {
         raiseVersion(of: server)
         var effects = Effects()
         server.machine.tick(at: logTime(of: server), effects: &effects)
+        dropHistoryIfUnwanted(of: server, effects: &effects)
         issue(effects, of: server)
     }
 }

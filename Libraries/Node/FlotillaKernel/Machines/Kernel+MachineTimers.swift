@@ -19,6 +19,8 @@ extension Kernel {
 
     func fireTimers(of server: HostedServer) {
         guard let next = server.monitors.timers.next, next <= now else { return }
+        // A timer would end leases that their holders can't renew.
+        if refusesAllCommands(server) { return server.monitors.timers.hold(until: now + .milliseconds(500)) }
         let time = logTime(of: server)
         for name in server.monitors.timers.takeDue(now, time) { queueMachineEvent(.timeout(name), of: server) }
     }

@@ -39,6 +39,9 @@ struct MachineTimers {
         findNext()
     }
 
+    /// Has timers that are due checked again later.
+    mutating func hold(until instant: Instant) { next = instant }
+
     /// Takes out the timers that fire by now, in the order of log time.
     mutating func takeDue(_ now: Instant, _ logTime: LeaderTime) -> [String] {
         let time = logTime.nanosecondsSince1970

@@ -82,10 +82,11 @@ extension Kernel {
         return (member.uid, index)
     }
 
-    /// Why a node may get no new member of a leader's cluster, as the roster has it; `nil` if it may.
+    /// Why a node may get no new member of a leader's cluster; `nil` if it may.
     func refusalOfMember(of leader: HostedServer, on node: NodeID, named name: NodeName) -> FlotillaError? {
         refusalOfMembers(on: node, named: name)
             ?? refusal(ofLevel: leader.core.configuration.formatLevel, on: node, named: name)
+            ?? refusalOfState(of: leader, on: node, named: name)
     }
 
     /// Throws if a node's code can't run the version of the machine that a cluster runs. A member there would halt at once.

@@ -227,9 +227,11 @@ extension Kernel {
     /// The contents of a ping, and of the answer to one: the state of this node, and the digest of the clusters that
     /// both share.
     func ping(for peer: Peer, sequence: UInt64) -> PeerMessage.Ping {
-        PeerMessage.Ping(
+        var ping = PeerMessage.Ping(
             sequence: sequence, digest: peer.digest, count: UInt32(peer.sharedServers.count),
             lastBatch: walStatus.lastBatch, isFull: isFull, wallClock: wallClock, program: program)
+        ping.room = room.capacity.room
+        return ping
     }
 
     /// Takes the state of another node from a ping, or from the answer to one.
@@ -237,6 +239,7 @@ extension Kernel {
         peer.lastBatch = max(peer.lastBatch, ping.lastBatch)
         peer.isFull = ping.isFull ?? false
         if peer.isFull { peer.lastFull = now }
+        peer.room = ping.room
         // After a long way the clock seems to be behind. That does no harm: it never puts a log ahead.
         peer.wallClock = ping.wallClock.map { ClockReading($0, at: now) }
         peer.hidesWallClock = ping.wallClock == nil

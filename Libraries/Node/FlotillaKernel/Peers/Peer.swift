@@ -77,6 +77,8 @@ final class Peer {
     var nextNamesakeCheck: Instant
     /// Whether it has no room for commands.
     var isFull = false
+    /// How much its clusters may grow.
+    var room = Room()
     /// When it has last said that it has no room; `nil` if it never has.
     var lastFull: Instant?
     /// Its wall clock; `nil` if it has not sent that.

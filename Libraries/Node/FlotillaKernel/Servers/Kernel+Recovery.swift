@@ -7,6 +7,12 @@ import NIOCore
 
 /// Servers that the node finds on its disk when it starts.
 extension Kernel {
+    /// With a memory limit, small states come first, so that a large one can't keep them out.
+    func inOrderOfRecovery(_ servers: [RecoveredServer]) -> [RecoveredServer] {
+        guard room.capacity.plan != nil else { return servers }
+        return servers.sorted { $0.files?.snapshots.newestBytes ?? 0 < $1.files?.snapshots.newestBytes ?? 0 }
+    }
+
     /// Hosts a server again. If its machine can't be made, the server is halted; if its log contradicts itself, it is
     /// quarantined. Other servers are not affected.
     func recover(_ recovered: RecoveredServer) {
@@ -133,6 +139,7 @@ extension Kernel {
             restart: restart, storagePolicy: storagePolicies.policy(for: creation.clusterName), answerRoom: answerRoom)
         server.mayTrap = !registry.isProven(creation.machine)
         servers.insert(server)
+        measureState(of: server)
         sweep.markActive(server.slot)
         refreshMembers(of: server)
         queueRole(.recovered, of: server)

@@ -91,6 +91,8 @@ extension Kernel {
     /// Takes a server out of the lists of the kernel and of its peers.
     func removeFromLists(_ server: HostedServer) {
         stopSharing(server)
+        room.states.remove(server.slot)
+        room.halted.remove(server.slot)
         serversWithLostMembers.removeAll { $0 === server }
         serversInRepair.removeAll { $0 === server }
         endingServers.removeAll { $0 === server }
@@ -139,7 +141,7 @@ extension Kernel {
             guard job.server == server.uid else { return false }
             switch job.work {
             case .commit, .writeChunk, .repair: return true
-            case .restore(_, _, let metadata): return metadata != nil
+            case .restore(_, _, let metadata, _): return metadata != nil
             default: return false
             }
         }

@@ -293,6 +293,7 @@ extension Kernel {
         stopped.remove(standIn.uid)
         standIn.isDeleted = true
         servers.replace(standIn, with: nil)
+        room.states.remove(standIn.slot)
         let (machine, failure) = makeMachineOrFail(for: standIn.creation, next: standIn.applied.next)
         let server = host(
             standIn.creation, machine: machine, state: standIn.core.stateToRecover, table: standIn.table,

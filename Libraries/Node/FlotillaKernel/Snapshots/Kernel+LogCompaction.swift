@@ -45,7 +45,9 @@ extension Kernel {
     /// should not need a snapshot.
     func lastUnneededIndex(of server: HostedServer) -> LogIndex {
         guard let floor = server.storage.floor?.index else { return .zero }
-        let short = server.storage.segments.start(ofBytes: configuration.logTailBytes, through: floor)
+        // On a tight disk, a snapshot must free about as much as it takes, or the next one would not fit.
+        let bytes = min(configuration.logTailBytes, room.capacity.isDiskTight ? room.capacity.diskReserve / 16 : .max)
+        let short = server.storage.segments.start(ofBytes: bytes, through: floor)
         let behind = LogIndex(floor.rawValue - min(UInt64(server.storagePolicy.logTail), floor.rawValue))
         return max(behind, short.previous, tailStart(of: server, through: floor), min(server.storage.tailLimit, floor))
     }

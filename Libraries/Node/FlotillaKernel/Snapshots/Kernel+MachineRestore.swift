@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
+import NIOCore
 
 /// Restores machines from snapshots.
 extension Kernel {
@@ -9,12 +10,16 @@ extension Kernel {
     ///
     /// - Parameter metadata: that of a snapshot from another member; `nil` for an own one.
     func restoreMachine(of server: HostedServer, from file: SnapshotFile, _ metadata: SnapshotMetadata?) {
+        if let failure = server.failure, room.halted.contains(server.slot) {
+            return haltWithoutMachine(server, file, metadata, because: failure)
+        }
         let restorer: MachineRestorer
         do throws(FlotillaError) {
             restorer = try registry.restoreMachine(
                 named: server.creation.machine,
                 configuration: MachineConfiguration(
                     cluster: server.creation.clusterName, settings: server.creation.machineConfiguration))
+            try dropState(of: server, for: file)
         } catch {
             let next = (metadata?.index ?? server.applied).next
             return haltWithoutMachine(
@@ -22,8 +27,20 @@ extension Kernel {
         }
         server.storage.restoring = file
         checkFitnessToLead(of: server)
+        let claim =
+            server.isCatalogue ? nil : room.restores.map { RestoreRoom.Claim(for: Int(clamping: file.bytes), in: $0) }
         start(
-            .restore(file) { piece in try restorer.take(piece) }, of: server.uid, .restore(restorer, file, metadata))
+            .restore(file) { piece in try restorer.take(piece, within: claim) }, of: server.uid,
+            .restore(restorer, file, metadata, claim))
+    }
+
+    /// With a memory limit, a shipped machine gives up its state before a newer one is restored, so that the two need not
+    /// fit side by side. Other machines may need theirs for `snapshotInstalled`.
+    private func dropState(of server: HostedServer, for file: SnapshotFile) throws(FlotillaError) {
+        guard room.capacity.plan != nil, !server.mayTrap, mayHaltForMemory(server), file.index > server.applied else {
+            return
+        }
+        setMachine(try makeMachine(for: server.creation), of: server)
     }
 
     /// - Throws: `machine` if the machine refuses the snapshot after all its pieces.
@@ -48,7 +65,7 @@ extension Kernel {
             install(machine, file, metadata, for: server)
         } else {
             let old = server.machine
-            server.machine = machine
+            setMachine(machine, of: server)
             server.machineVersion = version
             guard server.storage.isUnreadInstalled else { return }
             server.storage.isUnreadInstalled = false
@@ -85,11 +102,16 @@ extension Kernel {
 
 extension MachineRestorer {
     /// Takes the next piece of a snapshot's file.
-    fileprivate func take(_ piece: SnapshotPiece) throws(WireError) {
+    fileprivate func take(_ piece: SnapshotPiece, within claim: RestoreRoom.Claim?) throws(WireError) {
         switch piece {
         case .live: break
         case .session(let bytes): try restoreSessions(bytes)
-        case .state(let bytes): try restore(bytes)
+        case .state(let bytes):
+            try restore(bytes)
+            guard let claim, let size = estimatedMemoryBytes, !claim.grow(to: size, afterReading: bytes.readableBytes)
+            else { break }
+            discard()
+            throw WireError(.limit, "the state does not fit into memory-max-bytes")
         }
     }
 }

@@ -50,7 +50,7 @@ extension Kernel {
         server.storage.flushed = max(server.storage.flushed, file.index)
         if file.index > server.applied {
             let old = server.machine
-            server.machine = machine
+            setMachine(machine, of: server)
             server.applied = file.index
             server.appliedTerm = file.term
             server.machineVersion = metadata.machineVersion

@@ -140,6 +140,8 @@ extension Kernel {
         }
         guard let frozen = server.machine.freeze() else { return giveUpSnapshots(of: server) }
         let sessions = server.machine.sessions
+        measureStateAndSnapshot(of: server)
+        room.states.snapshotBegan(of: server.slot)
         server.storage.isWritingSnapshot = true
         server.storage.wantsCheckpoint = false
         if kind == .snapshot { startCountingBytes(of: server) }
@@ -188,6 +190,7 @@ extension Kernel {
         server.storage.snapshots.insert(file)
         server.counters.snapshotsWritten += 1
         if file.kind == .snapshot {
+            forgetEarlierSizes(of: server)
             server.storage.isSnapshotDamaged = false
             server.storage.damagedSnapshots.removeAll { $0.index == file.index }
             output.records.append(.snapshotFloor(server.uid, file.index, file.term))

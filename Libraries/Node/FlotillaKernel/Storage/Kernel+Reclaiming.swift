@@ -20,6 +20,8 @@ struct ReclaimRound {
 /// keep as much log as one may. So each server goes through rounds. A round ends after a time, or when the whole node has
 /// applied a number of bytes. If the server then uses much more space than its live data, it takes a snapshot, drops the
 /// log from before the round, and rewrites its segments. So all logs together hold little more than two rounds.
+///
+/// On a nearly full disk, rounds are short and servers tolerate less waste.
 extension Kernel {
     /// How many bytes of snapshots a node writes in a second at most, only to find out whether states have shrunk.
     private static let measuredBytesPerSecond = 256 << 10
@@ -36,9 +38,18 @@ extension Kernel {
             index: server.applied, began: now, nodeBytes: appliedBytes, length: 75 + Int(random.next() % 26))
     }
 
+    /// Has idle servers look at their waste again, because the disk has become tight.
+    func resumeReclaiming() {
+        for server in servers where server.storage.reclaimedAt > .zero {
+            server.storage.reclaimedAt = .zero
+            sweep.markActive(server.slot)
+        }
+    }
+
     private func hasEnded(_ round: ReclaimRound, of server: HostedServer) -> Bool {
         let bytes = max(server.storagePolicy.snapshotBytes, min(configuration.snapshotBytes, 1 << 60)) * 4
-        return now - round.began >= configuration.reclaimInterval / 100 * round.length
+        let interval = configuration.reclaimInterval / (room.capacity.isDiskTight ? 15 : 1)
+        return now - round.began >= interval / 100 * round.length
             || appliedBytes &- round.nodeBytes >= bytes / 100 * round.length
     }
 
@@ -48,8 +59,12 @@ extension Kernel {
         let isIdle = server.applied == round.index
         let slack = isIdle ? server.storagePolicy.idleSlackBytes : server.storagePolicy.slackBytes
         let live = server.liveBytes
-        // After a compaction, segments have up to twice their live entries.
-        if server.storedBytes <= slack + live * 2 + live / 4 {
+        if room.capacity.isDiskTight, server.storedBytes > slack + live + live / 2 || room.states.hasShrunk(server.slot)
+        {
+            // The reserve has room for one large snapshot or compaction.
+            if isLargeOnDisk(server), isRewritingLargeState { return false }
+        } else if server.storedBytes <= slack + live * 2 + live / 4 {
+            // After a compaction, segments have up to twice their live entries.
             guard server.machine.estimatedLiveBytes == nil, live > slack else { return isIdle }
             guard nextMeasuring <= now else { return false }
             // The random part gives each server its turn.

@@ -21,6 +21,10 @@ extension Kernel {
             through: min(floor.index, server.core.logTerms.baseIndex), isMajor: isMajor, salt: random.next())
         order.pinned = server.storage.pinnedFiles(at: now)
         order.suspect = server.storage.unreadCompactions?.segment
+        if room.capacity.isDiskTight {
+            order.isThorough = true
+            order.maxBytes = min(order.maxBytes, max(1, room.capacity.diskReserve / 4))
+        }
         // If it has to spare entries for readers, the next one is major too.
         let isWhole = order.pinned.isEmpty && !server.storage.isHoldingLog
         if isMajor, isWhole { server.storage.minorCompactions = 0 }

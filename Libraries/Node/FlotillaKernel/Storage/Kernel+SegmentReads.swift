@@ -20,7 +20,7 @@ extension Kernel {
             return halt(server, MachineFailure(index: server.applied.next, message: message), isLocal: true)
         }
         server.storage.isReplaying = true
-        start(.read(slices, maxBytes: configuration.applyBytesPerTurn), of: server.uid, .replay(first.firstEntry))
+        start(.read(slices, maxBytes: replayBytes), of: server.uid, .replay(first.firstEntry))
     }
 
     // MARK: Memory

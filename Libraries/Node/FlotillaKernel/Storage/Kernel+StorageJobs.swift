@@ -93,7 +93,8 @@ extension Kernel {
             lookedUp(entries, of: wanted, for: reads, of: server)
         case (.snapshot, .snapshot(let file)): snapshotWritten(file, for: server)
         case (.sumUp(let digest), .summedUp(let checksum)): shareStateChecksum(digest, checksum, of: server)
-        case (.restore(let restorer, let file, let metadata), .restored(let version)):
+        case (.restore(let restorer, let file, let metadata, let claim), .restored(let version)):
+            claim?.release()
             guard server.storage.restoring == file else { break }
             try restored(restorer, of: version, from: file, metadata, for: server)
         case (.compact, .compacted(let outcome)): compacted(outcome, for: server)
@@ -161,10 +162,11 @@ extension Kernel {
             server.storage.isReplaying = false
             couldNotRead(entry, error, for: server)
         case .lookUp(let reads, _): couldNotLookUp(reads, error, of: server)
-        case .restore(_, let file, let metadata):
+        case .restore(_, let file, let metadata, let claim):
             guard server.storage.restoring == file else { break }
             server.storage.restoring = nil
             checkFitnessToLead(of: server)
+            if let bytes = claim?.lackingBytes { haltForMemory(server, needing: bytes) }
             couldNotRestore(file, metadata, error, for: server)
         case .verify: _ = repair(server, error)
         case .readChunk(let request, let node, _):

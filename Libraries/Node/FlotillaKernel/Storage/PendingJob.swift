@@ -14,7 +14,7 @@ enum PendingJob {
     case snapshot
     case sumUp(MemberDigest)
     /// The metadata is that of a snapshot from another member; `nil` for an own one.
-    case restore(MachineRestorer, SnapshotFile, SnapshotMetadata?)
+    case restore(MachineRestorer, SnapshotFile, SnapshotMetadata?, RestoreRoom.Claim?)
     case compact
     /// Removes segments at the end of a compaction or repair. Other jobs on the segments wait for it.
     case removeSegments([UInt64])
@@ -42,6 +42,14 @@ enum PendingJob {
     case directoryMark(FormatLevel)
     /// Nothing follows, unless it fails.
     case chore
+
+    /// Whether it writes a second copy of data before the first is removed.
+    var rewritesData: Bool {
+        switch self {
+        case .snapshot, .compact: true
+        default: false
+        }
+    }
 
     /// Whether it reads for a client, and so takes room for answers.
     var isForClient: Bool {

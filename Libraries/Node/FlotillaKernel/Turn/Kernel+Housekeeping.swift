@@ -16,6 +16,7 @@ extension Kernel {
         loopUse.note(delay: pause, at: now, servers: servers)
         checkDisk(wasStopped: wasStopped)
         checkCapacity()
+        updateRoom()
         checkPeers(wasStopped: wasStopped)
         checkClocks()
         if wasStopped { extendLeases(by: pause) }
@@ -66,6 +67,7 @@ extension Kernel {
             emptyOldestFile()
             releaseLogFiles()
             checkLogHolds()
+            checkStateMemory()
             sendDeletions()
             forgetDeletions()
             approveRunningVersions()
@@ -96,6 +98,7 @@ extension Kernel {
             let isBusy = server.applied != server.appliedAtLastVisit
             server.appliedAtLastVisit = server.applied
             if isBusy { noteMemory(of: server) } else { server.releaseSpareMemory() }
+            if isBusy { measureStateAndSnapshot(of: server) }
             releaseReadEntries(of: server)
             checkDiskUse(of: server)
             if !server.isDirty, !isBusy, !server.needsVisits { sweep.markIdle(slot) }

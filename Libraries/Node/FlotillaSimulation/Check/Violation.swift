@@ -29,6 +29,7 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case watch = "a watch has each change once and in order"
         case earlyExpiry = "no lease ends early"
         case bound = "disk and memory have a bound"
+        case wayOut = "deleting makes room"
         case sharedLink = "clusters share a link"
         case sharedLoop = "clusters share the event loop"
         case calmUnderLoad = "load causes no election"

@@ -43,7 +43,7 @@ package final class ClientConnection: Party {
         guard let end else { return over() }
         self.end = end
         var hello = ByteBuffer()
-        hello.writeFrame(.hello) { Hello(role: role).encode(into: &$0) }
+        hello.writeFrame(.hello) { Hello(role: role, features: Hello.noRoomFeature).encode(into: &$0) }
         world.network.send(hello, from: end)
     }
 

@@ -13,6 +13,9 @@ package final class Computer {
     /// The computers that its own settings name; `nil` for all.
     var peers: [Int]?
     var zone = ""
+    /// Its node's `memory-max-bytes`, and whether that was lowered below what the node holds.
+    var memoryBytes: Int?
+    var isAboveMemory = false
     package let disk: SimulatedDisk
     package var clock: MachineClock
     package private(set) var process: NodeProcess?

@@ -125,6 +125,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
             id: directory.nodeID, name: computer.name, incarnation: directory.incarnation, address: computer.address)
         var configuration = world.plan.options.kernelConfiguration
         configuration.zone = computer.zone
+        configuration.memoryMaxBytes = computer.memoryBytes
         if computer.waitsForApprovals { configuration.machineUpgrade = .manual }
         kernel = Kernel(
             identity: identity, start: directory.start, configuration: configuration,

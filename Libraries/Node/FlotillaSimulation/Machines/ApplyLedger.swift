@@ -74,7 +74,7 @@ package final class ApplyLedger: @unchecked Sendable {
         plain.register(SilentCounter.self, as: SilentCounter.name)
         let newest = [
             "list": highest, "queue": min(highest, Queue.versions.upperBound),
-            "locks": min(highest, Locks.versions.upperBound),
+            "locks": min(highest, Locks.versions.upperBound), "tree": min(highest, Tree.versions.upperBound),
         ]
         var watched = MachineRegistry()
         for name in plain.names where name != absent {

@@ -201,4 +201,12 @@ final class AuditedMachine: HostedMachine {
     override var overview: [NamedValue] { machine.overview }
 
     override var estimatedLiveBytes: Int? { machine.estimatedLiveBytes }
+    override var estimatedMemoryBytes: Int? { machine.estimatedMemoryBytes }
+    override var historyBytes: Int { machine.historyBytes }
+
+    override func mayGrow(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
+        machine.mayGrow(command, at: version)
+    }
+
+    override func dropHistory(effects: inout Effects) { machine.dropHistory(effects: &effects) }
 }

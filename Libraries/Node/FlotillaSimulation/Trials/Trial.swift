@@ -58,6 +58,8 @@ package struct Trial: Equatable, Sendable {
         case fullLinks = "many clusters fill the links, and a node returns that has missed a burst"
         case longCommand = "a command takes seconds to cross a link"
         case queryFlood = "clients flood a cluster with slow queries, and one stops reading"
+        case fullMemory = "clusters fill the memory of unequal nodes, and delete data"
+        case diskReserve = "clusters fill the disks, and delete data"
         case healing = "a fleet grows from one node, loses disks, nodes and zones, and heals by itself"
 
         /// The name of the kind on the command line.
@@ -104,13 +106,16 @@ package struct Trial: Equatable, Sendable {
     ]
 
     /// Trials of load. Each needs a world of its own.
-    static let kindsOfLoad: [Kind] = [.fullLinks, .longCommand, .queryFlood]
+    static let kindsOfLoad: [Kind] = kindsOfRates + kindsOfRoom
+    private static let kindsOfRates: [Kind] = [.fullLinks, .longCommand, .queryFlood]
+    static let kindsOfRoom: [Kind] = [.fullMemory, .fullMemory, .diskReserve]
 
     /// Draws whether a world is one for a trial of load.
     static func drawKindOfLoad(seed: UInt64, only kind: Kind?) -> Kind? {
         if let kind { return kindsOfLoad.contains(kind) ? kind : nil }
         var random = Randomness.of("trial of load", seed: seed)
-        return draw(from: kindsOfLoad, perMille: 60, &random).first?.kind
+        return (draw(from: kindsOfRates, perMille: 60, &random) + draw(from: kindsOfRoom, perMille: 40, &random)).first?
+            .kind
     }
 
     /// Draws whether a world is one for the healing trial.

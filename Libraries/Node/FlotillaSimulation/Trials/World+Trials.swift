@@ -80,6 +80,8 @@ extension World {
         case .fullLinks: tryFullLinks(nodes, trialClient, &random)
         case .longCommand: tryLongCommand(nodes, trialClient, &random)
         case .queryFlood: tryQueryFlood(nodes, trialClient, &random)
+        case .fullMemory: tryFullMemory(nodes, trialClient, &random)
+        case .diskReserve: tryDiskReserve(nodes, trialClient, &random)
         case .healing: reached("have a world of its own", false)
         case .churn: tryChurn(nodes, trialClient, &random)
         }

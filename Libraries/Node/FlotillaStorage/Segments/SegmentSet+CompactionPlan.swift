@@ -100,9 +100,12 @@ extension SegmentSet {
     ///
     /// The live entries of a group fit into one segment. Remove the disposable segments first.
     ///
-    /// - Parameter live: what is live in the segments that may be rewritten, by their numbers.
-    func compactionGroups(live: [UInt64: LiveShare], limits: SegmentLimits) -> [SegmentGroup] {
-        let weighed = weighed(live: live, limits: limits)
+    /// - Parameters:
+    ///   - live: what is live in the segments that may be rewritten, by their numbers.
+    ///   - isThorough: whether segments count of which less than three quarters are live.
+    func compactionGroups(live: [UInt64: LiveShare], limits: SegmentLimits, isThorough: Bool = false) -> [SegmentGroup]
+    {
+        let weighed = weighed(live: live, limits: limits, isThorough: isThorough)
         var groups: [SegmentGroup] = []
         for run in runs(weighed, limits: limits, where: { $0.isThin || $0.isSmall }) {
             let part = weighed[run].compactMap { $0 }
@@ -117,14 +120,14 @@ extension SegmentSet {
     }
 
     /// All members with the size of their live entries; `nil` for those that must not be rewritten.
-    private func weighed(live: [UInt64: LiveShare], limits: SegmentLimits) -> [WeighedSegment?] {
+    private func weighed(live: [UInt64: LiveShare], limits: SegmentLimits, isThorough: Bool) -> [WeighedSegment?] {
         var places: [UInt64: Int] = [:]
         for (place, slice) in shown.enumerated() { places[slice.segment.number] = place }
         return members.map { member in
             guard let entries = live[member.segment.number] else { return nil }
             return WeighedSegment(
                 member: SegmentGroup.Member(segment: member.segment, range: member.range),
-                place: places[member.segment.number], live: entries, limits: limits)
+                place: places[member.segment.number], live: entries, limits: limits, isThorough: isThorough)
         }
     }
 
@@ -173,11 +176,11 @@ private struct WeighedSegment {
     let isThin: Bool
     let isSmall: Bool
 
-    init(member: SegmentGroup.Member, place: Int?, live: LiveShare, limits: SegmentLimits) {
+    init(member: SegmentGroup.Member, place: Int?, live: LiveShare, limits: SegmentLimits, isThorough: Bool) {
         self.member = member
         self.place = place
         self.live = live
-        isThin = live.storedBytes * 2 < LiveShare(allOf: member.segment).storedBytes
+        isThin = live.storedBytes * 4 < LiveShare(allOf: member.segment).storedBytes * (isThorough ? 3 : 2)
         isSmall =
             live.count <= limits.maxEntries / SegmentSet.manySegments
             && live.bytes <= limits.maxBytes / SegmentSet.manySegments

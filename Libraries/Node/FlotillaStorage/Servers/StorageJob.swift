@@ -158,6 +158,8 @@ package struct CompactionOrder: Sendable {
     /// How many bytes of entries to rewrite at most, as far as whole segments allow. All flushes of the node wait
     /// meanwhile.
     package var maxBytes = 256 << 20
+    /// Whether the disk is short of room. Segments are then rewritten for less gain, into files of at most `maxBytes`.
+    package var isThorough = false
     package var salt: UInt64
 
     package init(snapshot: SnapshotFile, segments: SegmentSet, through: LogIndex, isMajor: Bool, salt: UInt64) {

@@ -24,7 +24,9 @@ extension StorageWorker {
                 guard outcome.goesOn(after: error) else { return outcome }
             }
         }
-        var groups = set.compactionGroups(live: measured, limits: limits)[...]
+        var limits = limits
+        if order.isThorough { limits.maxBytes = min(limits.maxBytes, order.maxBytes) }
+        var groups = set.compactionGroups(live: measured, limits: limits, isThorough: order.isThorough)[...]
         while let group = groups.popFirst() {
             outcome.isUnfinished = outcome.written.reduce(0) { $0 + $1.entryBytes } >= order.maxBytes
             if outcome.isUnfinished { break }
@@ -39,7 +41,7 @@ extension StorageWorker {
                 set.reserve(through: number)
                 // The damage may never be repaired, so the other segments of its group are rewritten without it.
                 guard let damaged = error.damagedSegment, measured.removeValue(forKey: damaged) != nil else { continue }
-                groups = set.compactionGroups(live: measured, limits: limits)[...]
+                groups = set.compactionGroups(live: measured, limits: limits, isThorough: order.isThorough)[...]
             }
         }
         return outcome

@@ -85,6 +85,15 @@ extension Kernel {
             "no majority of \(server.creation.clusterName) has room: there is none on \(full.joined(separator: ", "))")
     }
 
+    /// Whether a leader refuses even short commands, such as those that renew leases.
+    func refusesAllCommands(_ server: HostedServer) -> Bool {
+        walStatus.diskFull || walStatus.limitReached
+            || memoryBytes > memoryLimit(for: server)
+                - min(configuration.shortFrameBytes, configuration.memoryTableBytes / 64)
+            || isFull && memoryLimit(for: server) < configuration.memoryTableBytes
+            || isAnyPeerFull && refusalForFullMembers(of: server) != nil
+    }
+
     private func wasFull(_ member: ServerUID, of server: HostedServer) -> Bool {
         let last = server.members.first { $0.uid == member }?.peer?.lastFull
         return last.map { now - $0 < Self.unsteadyTime } ?? false

@@ -1,0 +1,16 @@
+import FlotillaStorage
+
+/// The parts that keep a node within its memory and its disk.
+struct NodeRoom {
+    var gate = GrowthGate()
+    var capacity: Capacity
+    var states = StateLedger()
+    var halted = MemoryWaiters()
+    /// `nil` without a memory limit.
+    let restores: RestoreRoom?
+
+    init(_ configuration: KernelConfiguration) {
+        capacity = Capacity(configuration)
+        restores = capacity.plan.map { RestoreRoom(smallBytes: $0.smallState) }
+    }
+}

@@ -1,0 +1,80 @@
+/// The memory of the states on a node, by the slots of their servers.
+///
+/// A restart restores each state from its snapshot, and repeats all its sizes since then. Servers don't do that in step. So a
+/// restart may need the sum of the *peaks* since their snapshots.
+struct StateLedger {
+    /// What a server takes beside its state.
+    static let serverBytes = 8 << 10
+
+    private struct Row {
+        var bytes = 0
+        var history = 0
+        var peak = 0
+        var peakSinceFreeze = 0
+        var snapshot = 0
+    }
+
+    private var rows: [Row?] = []
+    private(set) var bytes = 0
+    private(set) var peakBytes = 0
+    /// The part of `bytes` that machines can drop, and how many machines have any.
+    private(set) var historyBytes = 0
+    private var historyHolders = 0
+
+    subscript(slot: Int) -> Int { row(slot).bytes }
+
+    private func row(_ slot: Int) -> Row { (slot < rows.count ? rows[slot] : nil) ?? Row() }
+
+    var dataBytes: Int { bytes - historyBytes }
+
+    /// Half of the average history. Those with more have most of it.
+    var largeHistory: Int { max(1, historyBytes / max(1, historyHolders) / 2) }
+
+    func hasHistory(above bytes: Int) -> Bool { historyBytes > bytes && rows.contains { $0?.history ?? 0 > bytes } }
+
+    var largestSnapshot: Int { rows.reduce(0) { max($0, $1?.snapshot ?? 0) } }
+
+    /// The slots whose snapshots would lower `peakBytes` most.
+    var mostShrunk: [Int] {
+        let shrunk = rows.indices.filter { row($0).peak > row($0).bytes }
+        return shrunk.filter { row($0).peak - row($0).bytes >= (peakBytes - bytes) / shrunk.count }
+    }
+
+    /// Whether a state has lost a quarter since its snapshot.
+    func hasShrunk(_ slot: Int) -> Bool { row(slot).bytes < row(slot).peak / 4 * 3 }
+
+    mutating func note(bytes: Int, history: Int, of slot: Int) {
+        change(slot) { row in
+            row.bytes = bytes
+            row.history = history
+            row.peak = max(row.peak, bytes)
+            row.peakSinceFreeze = max(row.peakSinceFreeze, bytes)
+        }
+    }
+
+    mutating func note(nextSnapshot bytes: Int, of slot: Int) { change(slot) { $0.snapshot = bytes } }
+
+    mutating func snapshotBegan(of slot: Int) { change(slot) { $0.peakSinceFreeze = $0.bytes } }
+
+    mutating func snapshotEnded(of slot: Int) { change(slot) { $0.peak = $0.peakSinceFreeze } }
+
+    mutating func remove(_ slot: Int) {
+        if slot < rows.count, let old = rows[slot].take() { add(old, times: -1) }
+    }
+
+    private mutating func change(_ slot: Int, _ body: (inout Row) -> Void) {
+        var new = row(slot)
+        body(&new)
+        remove(slot)
+        while rows.count <= slot { rows.append(nil) }
+        rows[slot] = new
+        add(new, times: 1)
+    }
+
+    private mutating func add(_ row: Row, times sign: Int) {
+        bytes += sign * (row.bytes + Self.serverBytes)
+        peakBytes += sign * (row.peak + Self.serverBytes)
+        historyBytes += sign * row.history
+        if row.history > 0 { historyHolders += sign }
+    }
+}

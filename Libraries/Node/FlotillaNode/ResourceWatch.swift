@@ -1,0 +1,81 @@
+import CFlotilla
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaStorage
+import FlotillaWire
+import Logging
+import NIOCore
+
+/// Measures the memory and the disks of a node for its kernel, trims the heap, and logs when growth is refused.
+///
+/// Not thread-safe: it belongs to the node's event loop.
+final class ResourceWatch {
+    /// A node at its limit may have room and lose it many times a minute.
+    private static let logPause = Duration.seconds(30)
+
+    /// `nil` once the node has stopped.
+    private var runtime: NodeRuntime?
+    private let directories: (data: String, log: String)
+    private let limit: Int?
+    private let threads: JobThreads
+    private let loop: any EventLoop
+    private let start = NodeRuntime.now
+    /// `nil` in an application's process.
+    private var trimmer: HeapTrimmer?
+    private var next: Scheduled<Void>?
+    private var last = (counted: 0, resident: 0)
+    private var logged: (lack: String?, at: Instant)?
+
+    init(
+        of runtime: NodeRuntime, _ configuration: NodeConfiguration, _ storage: NodeStorage, _ threads: JobThreads,
+        on loop: any EventLoop
+    ) {
+        self.runtime = runtime
+        self.threads = threads
+        self.loop = loop
+        directories = (storage.directory.path, storage.settings.directory)
+        limit = configuration.ownsProcess ? configuration.kernel.memoryMaxBytes : nil
+        trimmer = configuration.ownsProcess ? HeapTrimmer(limit: limit) : nil
+        measure()
+    }
+
+    func stop() {
+        runtime = nil
+        next?.cancel()
+    }
+
+    private func measure(afterTrimming trims: Bool = false) {
+        let bound = NIOLoopBound(self, eventLoop: loop)
+        threads.runSoon { [directories, loop] in
+            if trims { flotilla_trim_heap() }
+            let use = ResourceUse.measure(dataDirectory: directories.data, logDirectory: directories.log)
+            loop.execute { bound.value.take(use) }
+        }
+    }
+
+    private func take(_ measured: ResourceUse) {
+        guard let runtime else { return }
+        let resident = trimmer == nil ? nil : measured.residentBytes.map { Int(clamping: $0) }
+        let counted = runtime.kernel.countedBytes
+        if let resident, trimmer?.isDue(resident: resident, needed: counted, at: NodeRuntime.now - start) == true {
+            return measure(afterTrimming: true)
+        }
+        var use = measured
+        if let limit { use.memoryLimitBytes = min(use.memoryLimitBytes ?? .max, UInt64(limit)) }
+        runtime.resourceValues = use.values
+        let disk = use.dataDisk.map { (Int(clamping: $0.bytes), Int(clamping: $0.freeBytes)) }
+        runtime.kernel.measured(SystemReading(residentBytes: resident, disk: disk))
+        log(runtime.kernel.lackOfRoom, to: runtime.logger)
+        let isChanging = abs(counted - last.counted) + abs((resident ?? 0) - last.resident) > 256 << 10
+        last = (counted, resident ?? 0)
+        next = loop.assumeIsolated().scheduleTask(in: .milliseconds(isChanging ? 100 : 1_000)) { self.measure() }
+    }
+
+    private func log(_ lack: String?, to logger: Logger) {
+        let now = NodeRuntime.now
+        guard lack != logged?.lack, logged.map({ now - $0.at >= Self.logPause }) ?? true else { return }
+        logged = (lack, now)
+        guard let lack else { return logger.notice("clusters have room to grow again") }
+        logger.warning("large clusters have no room to grow: \(lack). Reads and deletes still work")
+    }
+}

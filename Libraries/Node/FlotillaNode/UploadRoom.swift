@@ -1,0 +1,32 @@
+/// The memory for long frames that clients have sent only in part. A connection reserves the whole frame before it reads
+/// on, so those that have begun can always finish. The others wait in order.
+struct UploadRoom<Holder: AnyObject> {
+    /// Frames up to this length need no reservation.
+    static var freeBytes: Int { 64 << 10 }
+
+    private let limit: Int
+    private var used = 0
+    private var reserved: [ObjectIdentifier: Int] = [:]
+    private var waiting: [(holder: Holder, bytes: Int)] = []
+
+    init(limit: Int) { self.limit = limit }
+
+    var isWanted: Bool { !waiting.isEmpty }
+
+    /// Replaces what a holder has, or waits for.
+    ///
+    /// - Parameter bytes: 0 for nothing.
+    /// - Returns: the holders that have just got their room.
+    mutating func reserve(_ bytes: Int, for holder: Holder) -> [Holder] {
+        used -= reserved.removeValue(forKey: ObjectIdentifier(holder)) ?? 0
+        waiting.removeAll { $0.holder === holder }
+        if bytes > 0 { waiting.append((holder, bytes)) }
+        var admitted: [Holder] = []
+        while let next = waiting.first, used == 0 || used + next.bytes <= limit {
+            used += next.bytes
+            reserved[ObjectIdentifier(next.holder)] = next.bytes
+            admitted.append(waiting.removeFirst().holder)
+        }
+        return admitted
+    }
+}

@@ -1,0 +1,150 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaWire
+import NIOCore
+
+/// Nodes stay within their memory and their disks, and deleting makes room. Their limits are unequal, so the comparison of
+/// all replies also shows that no limit changes what a machine does.
+extension World {
+    func tryFullMemory(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
+        let least = 4 << 20
+        for node in nodes { computers[node].memoryBytes = node == nodes[0] ? least : random.pick([least, 2 * least]) }
+        guard restartAll(nodes) else { return false }
+        repeatUntilEnd { [unowned self] in computers.forEach(checkStates) }
+        guard let history = hoarder("history", "tree", nodes, trialClient, &random) else { return false }
+        if !history.overwrite(times: 250) { fail(.wayOut, "the history of four keys fills the nodes") }
+        guard end(history.cluster, trialClient), isGone(history.cluster),
+            let clusters = fillAndDelete(["tree", "queue"], nodes, trialClient, &random), restartAll(nodes),
+            haveAllMachines(clusters)
+        else { return false }
+        // Servers halt on a node whose limit is lowered, and work again when it is raised.
+        let small = computers[nodes[0]]
+        small.isAboveMemory = true
+        small.memoryBytes = least / 2
+        guard restartAll([small.number]) else { return false }
+        wait(2_000_000_000)
+        guard haveAllMachines([clusters[0]]) else { return false }
+        small.isAboveMemory = false
+        small.memoryBytes = least
+        return restartAll([small.number]) && haveAllMachines(clusters) && endAll(clusters, trialClient)
+    }
+
+    func tryDiskReserve(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
+        let size = 6 << 20
+        repeatUntilEnd { [unowned self] in
+            for computer in computers {
+                let used = computer.disk.names.files.reduce(0) { $0 + $1.file.cached.count }
+                if used > size {
+                    let files = computer.disk.names.files.map { "\($0.path) \($0.file.cached.count)" }
+                    fail(.bound, "the disk of \(computer.name) is full: \(files.joined(separator: ", "))")
+                }
+                computer.serving?.act { $0.measured(SystemReading(disk: (size, size - used))) }
+            }
+        }
+        return fillAndDelete(["kv", "tree", "queue"], nodes, trialClient, &random).map { endAll($0, trialClient) }
+            ?? false
+    }
+
+    /// One cluster takes all the room, and leaves half of it or all to another. A small tree holds a lease meanwhile.
+    ///
+    /// - Returns: the clusters, the small one first.
+    private func fillAndDelete(
+        _ machines: [String], _ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness
+    ) -> [ClusterID]? {
+        guard let small = hoarder("small", "tree", nodes, trialClient, &random),
+            let first = hoarder("first", random.pick(machines), nodes, trialClient, &random),
+            let second = hoarder("second", random.pick(machines), nodes, trialClient, &random)
+        else { return nil }
+        let holder = TreeCaller(small.cluster, trialClient, seed: random.bits(), world: self)
+        defer { holder.isRunning = false }
+        guard small.send(Tree.Command.grant(Tree.Lease(id: 1), seconds: 4)) else { return nil }
+        renewLease(by: holder)
+        guard fillLogsForAWhile(nodes, trialClient, &random) else { return nil }
+        let count = first.fill()
+        if count < 100 { fail(.wayOut, "growth is refused after \(count) items") }
+        unsettle(first.cluster, nodes, trialClient, &random)
+        guard serve(nodes) else { return nil }
+        let put = Tree.Command.perform(.put(Tree.Put(Tree.Key("/small"), ByteBuffer(repeating: 0, count: 100))))
+        if !small.send(put) { fail(.wayOut, "a large cluster blocks a small one") }
+        expect(nil, for: "a read on full nodes", in: small.cluster, trialClient) {
+            trialClient.query($0, on: $1, .consistent, Tree.Query.revision.encode)
+        }
+        if !first.delete(stride(from: 0, to: count, by: random.pick([1, 2]))) { fail(.wayOut, "a delete is refused") }
+        let deadline = scheduler.now + 120_000_000_000
+        while isRunning, second.fill() < count / 8 {
+            if scheduler.now > deadline {
+                fail(.wayOut, "there is no room two minutes after half of the data was deleted")
+            }
+            wait(5_000_000_000)
+        }
+        return isRunning ? [small, first, second].map(\.cluster) : nil
+    }
+
+    /// Has leaders refuse all commands for longer than the lease lasts.
+    private func fillLogsForAWhile(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
+        guard let filler = hoarder("filler", "counter", nodes, trialClient, &random) else { return false }
+        for node in nodes { computers[node].disk.isFull = true }
+        _ = advance(for: 14_000_000_000) {
+            _ = leader(of: filler.cluster).map { trialClient.add(1, to: $0.server.uid, on: $0.host, isLong: true) }
+            return false
+        }
+        for node in nodes { computers[node].disk.isFull = false }
+        return endAll([filler.cluster], trialClient)
+    }
+
+    private func renewLease(by holder: TreeCaller) {
+        holder.send(.keepAlive([Tree.Lease(id: 1)])) { [unowned self] reply in
+            if reply?.outcome == .leases([]) { fail(.earlyExpiry, "a lease has ended while its holder renewed it") }
+        }
+        holder.later(milliseconds: 300...500) { [unowned self] in renewLease(by: holder) }
+    }
+
+    /// Counts what the machines hold, without the kernel's ledger. Entries and buffers need the rest of the limit.
+    private func checkStates(on computer: Computer) {
+        let values = (computer.serving?.kernel?.hostedServers ?? []).flatMap(\.machine.overview)
+        let bytes = values.filter { ["tree_live_bytes", "tree_history_bytes", "queue_bytes"].contains($0.name) }
+            .reduce(0) { $0 + Int($1.value) }
+        guard let limit = computer.memoryBytes, bytes > limit / 3 * 2 else { return }
+        fail(.bound, "\(computer.name) would be killed: its states have \(bytes) bytes, and its limit is \(limit)")
+    }
+
+    private func hoarder(
+        _ name: String, _ machine: String, _ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness
+    ) -> Hoarder? {
+        var request = startRequest(&random, machine: machine, on: nodes)
+        // The callers pass plain words.
+        request.name = try! ClusterName(name)
+        guard start(request, by: trialClient, at: random.pick(nodes)) else { return nil }
+        return Hoarder(cluster: request.cluster, machine: machine, client: trialClient, world: self)
+    }
+
+    private func repeatUntilEnd(_ body: @escaping () -> Void) {
+        guard isRunning else { return }
+        body()
+        scheduler.after(100_000_000) { [unowned self] in repeatUntilEnd(body) }
+    }
+
+    private func restartAll(_ nodes: [Int]) -> Bool {
+        for node in nodes {
+            computers[node].kill("killed")
+            computers[node].startSoon(after: 1_000_000)
+        }
+        return reached("restart", advance(for: Self.healLimit) { areConnected(computers.map(\.number)) })
+    }
+
+    private func haveAllMachines(_ clusters: [ClusterID]) -> Bool {
+        clusters.allSatisfy { cluster in
+            let isLevel = advance(for: Self.healLimit) {
+                let last = leader(of: cluster)?.server.core.lastIndex
+                return servers(of: cluster).allSatisfy { $1.failure == nil && $1.hasMachine && $1.applied == last }
+            }
+            return reached("restore all machines: \(state(of: cluster))", isLevel)
+        }
+    }
+
+    private func endAll(_ clusters: [ClusterID], _ trialClient: TrialClient) -> Bool {
+        clusters.allSatisfy { end($0, trialClient) && isGone($0) }
+    }
+}

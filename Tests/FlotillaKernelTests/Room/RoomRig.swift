@@ -1,0 +1,67 @@
+import FlotillaConsensus
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaKernel
+@testable import FlotillaStorage
+
+/// Three nodes with files, whose clusters are led by the first.
+struct RoomRig {
+    let files: FleetFiles
+    var fleet: KernelFleet { files.fleet }
+
+    init(_ clusters: KeyValuePairs<String, String>, memory: Int? = nil, logTail: Int = 0) async throws {
+        var configuration = KernelConfiguration()
+        configuration.memoryMaxBytes = memory
+        configuration.logTail = logTail
+        configuration.snapshotBytes = 8 << 20
+        let fleet = try KernelFleet(3, configuration: configuration)
+        for (name, machine) in clusters { try fleet.start(name, machine: machine, on: [1, 2, 3]) }
+        files = try await FleetFiles(fleet)
+    }
+
+    static let value = ByteBuffer(repeating: 7, count: 100_000)
+    static let message = Queue.Command.enqueue(value)
+
+    static func encoded(_ command: some WireCodable) -> ByteBuffer {
+        var bytes = ByteBuffer()
+        command.encode(into: &bytes)
+        return bytes
+    }
+
+    func server(_ name: String, on node: Int) throws -> HostedServer { try #require(fleet.server(name, on: node)) }
+
+    func restart(_ node: Int, memory: Int?) async throws {
+        fleet.configuration.memoryMaxBytes = memory
+        fleet.kill(fleet[node])
+        try await files.restart(node)
+        await files.run(milliseconds: 1_000)
+    }
+
+    /// - Returns: the refusal, if there is one.
+    @discardableResult
+    func send(
+        _ command: some WireCodable, to name: String, features: UInt64 = Hello.noRoomFeature,
+        prefix: CommandPrefix = CommandPrefix()
+    ) async throws -> FlotillaError? {
+        let node = try #require(fleet.leader(of: name))
+        let client = fleet.client(of: fleet[node], features: features)
+        let number = client.submit([Self.encoded(command)], prefix: prefix, to: try server(name, on: node).uid)[0]
+        await files.run(milliseconds: 250)
+        #expect(client.results[number] != nil || client.rejections[number] != nil)
+        fleet.close(try #require(client.link), of: fleet[node])
+        return client.rejections[number]
+    }
+
+    func enqueue(_ count: Int, to name: String) async throws {
+        for _ in 0..<count { #expect(try await send(Self.message, to: name) == nil) }
+    }
+
+    func setFreeDisk(_ bytes: Int, on nodes: Int...) async {
+        for node in nodes { fleet[node].kernel.measured(SystemReading(disk: (8 << 20, bytes))) }
+        await files.run(milliseconds: 250)
+    }
+}

@@ -1,0 +1,83 @@
+import FlotillaConsensus
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaKernel
+@testable import FlotillaStorage
+
+/// States that don't fit halt their servers, and not the node.
+@Suite struct StateMemoryTests {
+    @Test(arguments: [false, true])
+    func `a node above its limit starts, and a halted server goes on once it fits`(hasSnapshots: Bool) async throws {
+        let rig = try await RoomRig(["a": "queue", "b": "queue"])
+        try await rig.enqueue(9, to: "a")
+        try await rig.enqueue(8, to: "b")
+        for name in hasSnapshots ? ["a", "b"] : [] { await rig.files.snapshot(on: 3, of: name) }
+        try await rig.restart(3, memory: 2 << 20)
+        let halted = try ["a", "b"].filter {
+            try rig.server($0, on: 3).failure?.message.contains("memory-max-bytes") == true
+        }
+        try #require(halted.count == 1 && (!hasSnapshots || halted == ["a"]))
+        let other = halted == ["a"] ? "b" : "a"
+        #expect(rig.fleet[3].kernel.room.states.bytes < 1 << 20)
+        #expect(try await rig.send(RoomRig.message, to: other) == nil, "a halted member blocks nobody")
+        try await rig.send(Queue.Command.settle(Array(1...10)), to: other)
+        let last = try rig.server(halted[0], on: 1).applied
+        #expect(await rig.files.run { rig.fleet.server(halted[0], on: 3)?.failure == nil })
+        await rig.files.run(milliseconds: 1_000)
+        let resumed = try rig.server(halted[0], on: 3)
+        #expect(resumed.failure == nil && resumed.applied == last && resumed.liveBytes > 800_000)
+    }
+
+    @Test func `a halted member is replaced from the snapshot of its shrunk cluster`() async throws {
+        let rig = try await RoomRig(["c": "queue"], memory: 64 << 20, logTail: 1_000)
+        try await rig.enqueue(15, to: "c")
+        try await rig.restart(3, memory: 2 << 20)
+        try #require(rig.server("c", on: 3).failure != nil)
+        try await rig.send(Queue.Command.settle(Array(1...14)), to: "c")
+        await rig.files.snapshot(on: 1)
+        try rig.fleet[3].kernel.deleteServer(rig.server("c", on: 3))
+        #expect(await rig.files.run { rig.fleet.server("c", on: 3)?.counters.snapshotsInstalled == 1 })
+        #expect(try rig.server("c", on: 3).failure == nil)
+    }
+
+    @Test func `a restart fits after the data has moved to another cluster`() async throws {
+        let rig = try await RoomRig(["a": "queue", "b": "queue"], memory: 2 << 20)
+        try await rig.enqueue(10, to: "a")
+        await rig.files.snapshot(on: 3, of: "a")
+        try await rig.send(Queue.Command.settle(Array(1...10)), to: "a")
+        for _ in 0..<20 { try await rig.send(RoomRig.message, to: "b") }
+        await rig.files.snapshot(on: 3, of: "b")
+        try await rig.restart(3, memory: 2 << 20)
+        #expect(try rig.server("a", on: 3).failure == nil && rig.server("b", on: 3).liveBytes > 1_000_000)
+    }
+
+    @Test func `a snapshot replaces a state beside which it would not fit`() async throws {
+        let rig = try await RoomRig(["c": "queue"], memory: 2 << 20)
+        try await rig.enqueue(9, to: "c")
+        for other in [1, 2] { rig.fleet.cut(rig.fleet[other], rig.fleet[3]) }
+        try await rig.enqueue(1, to: "c")
+        await rig.files.snapshot(on: 1)
+        rig.fleet.heal()
+        let server = try rig.server("c", on: 3)
+        #expect(await rig.files.run { server.counters.snapshotsInstalled == 1 })
+        #expect(server.failure == nil && server.liveBytes > 1_000_000)
+        try rig.fleet[3].kernel.deleteServer(server)
+        #expect(rig.fleet[3].kernel.room.states.bytes == 0 && rig.fleet[3].kernel.room.restores?.claimedBytes == 0)
+    }
+
+    @Test func `a cluster gets no member on a node where it does not fit`() async throws {
+        let rig = try await RoomRig([:])
+        try await rig.restart(3, memory: 1 << 20)
+        try rig.fleet.start("c", machine: "queue", on: [1, 2])
+        for fits in [true, false] {
+            try await rig.enqueue(4, to: "c")
+            let refusal = rig.fleet[1].kernel.refusalOfMember(
+                of: try rig.server("c", on: 1), on: rig.fleet[3].id, named: rig.fleet[3].name)
+            #expect(refusal?.message == (fits ? nil : "c does not fit into memory-max-bytes of n3"))
+        }
+    }
+}
