@@ -66,12 +66,23 @@ struct RequestTests {
     }
 
     @Test func `the calls of a store share a limit, and return their part`() throws {
-        let meter = StoreMeter(bufferLimit: 10_000)
+        let meter = StoreMeter(bufferLimit: 10_000, in: GatewayMemory(limit: nil))
         let first = try Reservation(of: meter)
         try withExtendedLifetime(Reservation(of: meter)) {
             #expect(throws: EtcdError.tooManyRequests) { try Reservation(of: meter) }
             #expect(throws: EtcdError.tooManyRequests) { try first.add(5_000) }
         }
         try first.add(5_000)
+    }
+
+    @Test func `all stores share the gateway's memory, and a busy one can't block a quiet one`() throws {
+        let memory = GatewayMemory(limit: 96 << 20)
+        let calls = try (0..<2).map { _ in try Reservation(of: StoreMeter(bufferLimit: 1 << 30, in: memory)) }
+        try calls[0].add((15 << 20) - 2 * Reservation.callBytes)
+        #expect(throws: EtcdError.tooManyRequests) { try calls[0].add(1) }
+        #expect(throws: EtcdError.tooManyRequests) { try calls[1].add(1 << 20) }
+        try calls[1].add(100_000)
+        calls[0].remove(2 << 20)
+        try calls[1].add(1 << 20)
     }
 }

@@ -46,6 +46,10 @@ package struct EtcdCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "Each store's limit for requests, watches and unsent answers (default 1 GiB).", valueName: "bytes"))
     var bufferMaxBytes: String?
+    @Option(
+        help: ArgumentHelp(
+            "The gateway's memory. A sixth is for the buffers of all stores (default: no limit).", valueName: "bytes"))
+    var memoryMaxBytes: String?
     @Option(help: "HOST:PORT for /metrics of all stores, /healthz and /readyz (default: none).") var metricsListen:
         String?
     @Option(help: ArgumentHelp("The password for /metrics on that port; any user name will do.", valueName: "file"))
@@ -74,7 +78,7 @@ package struct EtcdCommand: AsyncParsableCommand {
         let readiness = Readiness(of: "etcd", under: manager)
         let gateway = Gateway(settings, security: security, logger: logger, onReady: readiness.addListener())
         let web = try await pages(of: gateway, source, readiness, logger)
-        let services: [(any Service)?] = [security, web, gateway, readiness]
+        let services: [(any Service)?] = [gateway.tenants.memory, security, web, gateway, readiness]
         try await ServiceProgram.group(of: services.compactMap { $0 }, under: manager, logger: logger).run()
     }
 

@@ -26,6 +26,7 @@ struct GatewaySettings: Sendable {
     let accessFile: String?
     let progressInterval: Duration
     let bufferBytes: Int
+    let memoryBytes: Int?
     let neverCreates: Bool
     private(set) var ports: [Port] = []
 
@@ -44,6 +45,7 @@ struct GatewaySettings: Sendable {
             try source.number("progress-interval-seconds", flags.progressIntervalSeconds, in: 0.1...86_400) ?? 600)
         bufferBytes =
             try source.number("buffer-max-bytes", flags.bufferMaxBytes, in: 16 << 20...4_000_000_000) ?? 1 << 30
+        memoryBytes = try source.number("memory-max-bytes", flags.memoryMaxBytes, in: 256 << 20...1 << 50)
         neverCreates = try source.flag("never-create", flags.neverCreate)
         try readPorts(flags, source)
     }

@@ -89,6 +89,7 @@ struct EtcdError: Error, Equatable {
         case .noLeader, .notLeader, .transferring, .unreachable, .unknownServer, .unknownCluster, .deleted:
             self = .noLeader
         case .timeout, .outcomeUnknown, .replyGone, .sessionExpired: self = .timedOut
+        case .noRoom: self = .noSpace
         case .busy: self = .tooManyRequests
         case .tooLarge: self = .requestTooLarge
         case .halted: self = .unhealthy

@@ -1,6 +1,7 @@
 import Synchronization
 
-/// The bytes that one call holds of its store's `buffer-max-bytes`. They are returned when it is released.
+/// The bytes that one call holds of its store's `buffer-max-bytes`, and of the gateway's memory.
+/// They are returned when it is released.
 final class Reservation: Sendable {
     /// What a call counts by itself, with a short answer.
     static let callBytes = 4 << 10
@@ -19,7 +20,8 @@ final class Reservation: Sendable {
     /// - Throws: `tooManyRequests`; nothing is added then.
     func add(_ count: Int) throws {
         bytes.add(count, ordering: .relaxed)
-        guard meter.bufferBytes.add(count, ordering: .relaxed).newValue > meter.bufferLimit, count > 0 else { return }
+        let held = meter.bufferBytes.add(count, ordering: .relaxed).newValue
+        guard !meter.memory.add(count, toStoreHolding: held) || held > meter.bufferLimit, count > 0 else { return }
         remove(count)
         throw EtcdError.tooManyRequests
     }
@@ -27,5 +29,6 @@ final class Reservation: Sendable {
     func remove(_ count: Int) {
         bytes.subtract(count, ordering: .relaxed)
         meter.bufferBytes.subtract(count, ordering: .relaxed)
+        meter.memory.remove(count)
     }
 }

@@ -1,6 +1,6 @@
+import CFlotilla
 import Flotilla
 import FlotillaServing
-import Foundation
 import Synchronization
 
 /// What the gateway counts for one store.
@@ -16,6 +16,7 @@ final class StoreMeter: Sendable {
     /// These are shown from the start, so that Prometheus sees their first rise.
     private static let usualCodes = [0, 8, 13, 14]
 
+    let memory: GatewayMemory
     let bufferLimit: Int
     let bufferBytes = Atomic(0)
     let connections = Atomic(0)
@@ -23,7 +24,10 @@ final class StoreMeter: Sendable {
     let compactedWatches = Atomic(0)
     private let counts = Mutex(Counts())
 
-    init(bufferLimit: Int) { self.bufferLimit = bufferLimit }
+    init(bufferLimit: Int, in memory: GatewayMemory) {
+        self.memory = memory
+        self.bufferLimit = min(bufferLimit, memory.bufferLimit)
+    }
 
     func noteEnd(with error: EtcdError?) { counts.withLock { $0.calls[error?.code.rawValue ?? 0] += 1 } }
 
@@ -39,10 +43,8 @@ final class StoreMeter: Sendable {
     static func text(of tenants: [Tenant], as format: MetricsText.Format) -> String {
         var text = MetricsText(format)
         // A system without /proc has no such metric.
-        let fields = (try? String(contentsOfFile: "/proc/self/statm", encoding: .utf8))?.split(separator: " ")
-        if let pages = fields?.dropFirst().first.flatMap({ Double($0) }) {
-            text.add(
-                "process_resident_memory_bytes", .gauge, "Memory of the gateway.", [], pages * Double(getpagesize()))
+        if case let resident = flotilla_resident_bytes(), resident > 0 {
+            text.add("process_resident_memory_bytes", .gauge, "Memory of the gateway.", [], Double(resident))
         }
         for tenant in tenants { tenant.meter.write(into: &text, [("cluster", "\(tenant.name)")]) }
         return text.text

@@ -26,7 +26,8 @@ final class Tenant: Sendable {
     private let state = Mutex(State())
 
     init(
-        _ name: ClusterName, at url: String, on loop: any EventLoop, _ settings: GatewaySettings, _ logger: Logger
+        _ name: ClusterName, at url: String, on loop: any EventLoop, _ settings: GatewaySettings,
+        _ memory: GatewayMemory, _ logger: Logger
     ) throws {
         var configuration = ClientConfiguration()
         (configuration.timeout, configuration.eventLoopGroup) = (RequestLimits.time, loop)
@@ -37,7 +38,7 @@ final class Tenant: Sendable {
         configuration.logger.logLevel = max(logger.logLevel, .notice)
         client = try FlotillaClient(endpoints: settings.endpoints, configuration: configuration)
         (self.name, self.url, self.settings) = (name, url, settings)
-        meter = StoreMeter(bufferLimit: settings.bufferBytes)
+        meter = StoreMeter(bufferLimit: settings.bufferBytes, in: memory)
     }
 
     /// Serves until its task is cancelled.

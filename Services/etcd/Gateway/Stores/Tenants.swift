@@ -12,11 +12,16 @@ final class Tenants: Sendable {
         var closing: Scheduled<Void>?
     }
 
+    let memory: GatewayMemory
     private let settings: GatewaySettings
     private let logger: Logger
     private let entries = Mutex<[ClusterName: Entry]>([:])
 
-    init(_ settings: GatewaySettings, logger: Logger) { (self.settings, self.logger) = (settings, logger) }
+    init(_ settings: GatewaySettings, logger: Logger) {
+        self.settings = settings
+        self.logger = logger
+        memory = GatewayMemory(limit: settings.memoryBytes)
+    }
 
     var all: [Tenant] { entries.withLock { $0.values.map(\.tenant) }.sorted { "\($0.name)" < "\($1.name)" } }
 
@@ -24,7 +29,7 @@ final class Tenants: Sendable {
     func open(_ name: ClusterName, at url: String, for user: any Channel) throws -> Tenant {
         let loop = user.eventLoop
         let tenant = try entries.withLock { entries in
-            var entry = try entries[name] ?? start(Tenant(name, at: url, on: loop, settings, logger))
+            var entry = try entries[name] ?? start(Tenant(name, at: url, on: loop, settings, memory, logger))
             entry.users += 1
             entry.closing.take()?.cancel()
             entries[name] = entry
