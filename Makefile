@@ -215,12 +215,14 @@ chaos: ## kills nodes of three under load for ten minutes; nothing acknowledged 
 	Tests/scripts/build-tests
 	FLOTILLA_CHAOS_SECONDS=$${FLOTILLA_CHAOS_SECONDS:-600} Tests/scripts/run-tests --filter ChaosTests
 
-soak: ## operators and applications under faults, slow links, and a fleet that grows; half an hour each (FLOTILLA_SOAK_SECONDS=1800)
+soak: ## operators and applications under faults, slow links, full memory, and a fleet that grows; half an hour each (FLOTILLA_SOAK_SECONDS=1800)
 	ops/need-packages $(LIBRARIES)
 	Tests/scripts/build-tests
 	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SoakTests --skip SlowLinks
 	# Its greedy client would leave the operators of the other fleets too little processor time.
 	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SlowLinksSoakTests
+	FLOTILLA_SOAK_MEMORY=1 FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} \
+		Tests/scripts/run-tests --no-parallel --filter MemoryUseTests --filter MemoryBudgetTests
 	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_growth
 	FLOTILLA_BIN=.build/tested/release FLOTILLA_TEST_CLUSTERS=1000 $(PYTHON_TESTS) test_lost_fleet -k many_clusters
 

@@ -100,6 +100,16 @@ final class NodeProcess: Sendable {
         }
     }
 
+    /// The bytes of its resident memory now, and the most since its start; 0 once it has ended.
+    var memory: (now: Int, peak: Int) {
+        let path = "/proc/\(process.withLock { $0.processIdentifier })/status"
+        let lines = ((try? String(contentsOfFile: path, encoding: .utf8)) ?? "").split(separator: "\n")
+        func bytes(_ name: String) -> Int {
+            (lines.first { $0.hasPrefix(name) }.flatMap { Int($0.filter(\.isNumber)) } ?? 0) << 10
+        }
+        return (bytes("VmRSS"), bytes("VmHWM"))
+    }
+
     /// Sends it a signal.
     func signal(_ signal: Int32) { kill(process.withLock { $0.processIdentifier }, signal) }
 
