@@ -19,6 +19,7 @@
 # FLOTILLA_EXPORTER_PORT, FLOTILLA_ARCHIVER_PORT, PROMETHEUS_PORT, GRAFANA_PORT   (9464, 9465, 9090, 3000)
 # FLOTILLA_ETCD_PORT        port of the gateway, the same inside and outside                            (2379)
 # FLOTILLA_NEVER_CREATE     true for a gateway that never starts an empty store                         (false)
+# FLOTILLA_MEMORY_MAX_BYTES memory of each node and of the gateway; empty for no limit                  (4294967296)
 # FLOTILLA_TLS              accept, or off for nodes that encrypt nothing                               (accept)
 # FLOTILLA_INTERVAL, FLOTILLA_KEEP                      seconds between two snapshots, snapshots kept (as needed, 10)
 # FLOTILLA_LOG_LEVEL, FLOTILLA_LOG_FORMAT               (info, text)
@@ -57,6 +58,7 @@ x-node-command: &node-command
 
 x-node: &node
   FLOTILLA_TLS: ${FLOTILLA_TLS:-accept}
+  FLOTILLA_MEMORY_MAX_BYTES: &memory ${FLOTILLA_MEMORY_MAX_BYTES-4294967296}
   FLOTILLA_DATA_DIR: /var/lib/flotilla
   FLOTILLA_PEERS: n1=n1:${FLOTILLA_N1_PORT:-7401},n2=n2:${FLOTILLA_N2_PORT:-7402},n3=n3:${FLOTILLA_N3_PORT:-7403}
   FLOTILLA_LOG_LEVEL: ${FLOTILLA_LOG_LEVEL:-info}
@@ -195,6 +197,7 @@ services:
       FLOTILLA_ADVERTISE_CLIENT_URL: http://${FLOTILLA_ADVERTISE_HOST:-etcd}:${FLOTILLA_ETCD_PORT:-2379}
       FLOTILLA_METRICS_LISTEN: 0.0.0.0:9466
       FLOTILLA_NEVER_CREATE:
+      FLOTILLA_MEMORY_MAX_BYTES: *memory
       FLOTILLA_LOG_LEVEL: ${FLOTILLA_LOG_LEVEL:-info}
       FLOTILLA_LOG_FORMAT: ${FLOTILLA_LOG_FORMAT:-text}
     ports: ["${FLOTILLA_BIND:-127.0.0.1}:${FLOTILLA_ETCD_PORT:-2379}:${FLOTILLA_ETCD_PORT:-2379}"]

@@ -44,6 +44,8 @@ spec:
             - {name: FLOTILLA_LISTEN, value: "0.0.0.0:2379"}
             - {name: FLOTILLA_ADVERTISE_CLIENT_URL, value: "https://flotilla-etcd.$(NAMESPACE).svc:2379"}
             - {name: FLOTILLA_METRICS_LISTEN, value: "0.0.0.0:9466"}
+            # A little below the memory limit of the container. Change both together.
+            - {name: FLOTILLA_MEMORY_MAX_BYTES, value: "4000000000"}
             # Set this to "true" once the store exists. Otherwise a fleet that has lost all its volumes gets an empty one.
             - {name: FLOTILLA_NEVER_CREATE, value: "false"}
             - {name: FLOTILLA_ACCESS_FILE, value: /etc/flotilla/rights/access}

@@ -155,6 +155,8 @@ spec:
             - {name: FLOTILLA_LISTEN, value: "0.0.0.0:7401"}
             - {name: FLOTILLA_ADVERTISE, value: "$(FLOTILLA_NAME).flotilla.$(POD_NAMESPACE).svc:7401"}
             - {name: FLOTILLA_DATA_DIR, value: /var/lib/flotilla/data}
+            # A little below the memory limit of the container. Change both together.
+            - {name: FLOTILLA_MEMORY_MAX_BYTES, value: "4000000000"}
             # The command line in the container shows the node's certificate too.
             - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}
             - {name: FLOTILLA_ACCESS_FILE, value: /etc/flotilla/rights/access}
