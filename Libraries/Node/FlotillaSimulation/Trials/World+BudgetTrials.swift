@@ -20,6 +20,9 @@ extension World {
             haveAllMachines(clusters)
         else { return false }
         // Servers halt on a node whose limit is lowered, and work again when it is raised.
+        if random.chance(perMille: 500) {
+            for cluster in clusters { takeSnapshots(of: cluster, trialClient) }
+        }
         let small = computers[nodes[0]]
         small.isAboveMemory = true
         small.memoryBytes = least / 2
