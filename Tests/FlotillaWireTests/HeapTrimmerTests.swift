@@ -10,8 +10,8 @@ import Testing
 
     @Test func `memory that is needed again and again stays`() { #expect(trims { $0 % 5 == 0 ? 800 : 0 } == []) }
 
-    @Test func `memory goes back after a period without use, or at once near the limit`() {
+    @Test func `memory goes back after a period without use, or every few seconds near the limit`() {
         #expect(trims { $0 < 15 ? 880 : 0 } == [30])
-        #expect(trims(limit: 1 << 30) { $0 < 15 ? 880 : 0 } == [15])
+        #expect(trims(limit: 1 << 30) { $0 < 15 ? 880 : 0 } == Array(stride(from: 15, to: 60, by: 3)))
     }
 }

@@ -54,6 +54,19 @@ import Testing
         try await rig.enqueue(1, to: "c")
     }
 
+    @Test func `a refusal is not final while a snapshot holds memory`() async throws {
+        let rig = try await RoomRig(["c": "queue"], memory: 2 << 20)
+        try await rig.enqueue(1, to: "c")
+        let kernel = rig.fleet[2].kernel
+        kernel.measured(SystemReading(residentBytes: 1_900_000))
+        kernel.takeSnapshotSoon(of: try rig.server("c", on: 2))
+        // The fleet alone runs no jobs.
+        rig.fleet.run(milliseconds: 31_000)
+        #expect(try await rig.send(RoomRig.message, to: "c")?.code == .busy)
+        rig.fleet.run(milliseconds: 31_000)
+        #expect(try await rig.send(RoomRig.message, to: "c")?.code == .noRoom)
+    }
+
     @Test func `commands that wait for a majority count as growth`() async throws {
         let rig = try await RoomRig(["c": "queue"], memory: 8 << 20)
         try await rig.enqueue(39, to: "c")

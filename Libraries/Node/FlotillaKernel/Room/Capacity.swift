@@ -54,6 +54,11 @@ struct Capacity {
     /// A large snapshot or compaction takes disk space, and frees more when it ends.
     mutating func expectDiskSpace() { diskShortSince = nil }
 
+    var isShortOfMemory: Bool { memoryShortSince != nil }
+
+    /// A snapshot keeps the state that it writes in memory, even what is deleted meanwhile.
+    mutating func expectMemory() { memoryShortSince = nil }
+
     /// - Parameter restoring: the memory of states that are being restored.
     mutating func update(_ states: StateLedger, restoring: Int, applied: Int, at now: Instant) {
         room.memory = memory(states, restoring: restoring, at: now)

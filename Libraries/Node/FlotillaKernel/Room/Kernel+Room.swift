@@ -23,6 +23,7 @@ extension Kernel {
     private func updateOwnRoom() {
         let wasTight = room.capacity.isDiskTight
         if wasTight, isRewritingLargeState { room.capacity.expectDiskSpace() }
+        if room.capacity.isShortOfMemory, isWritingLargeSnapshot { room.capacity.expectMemory() }
         room.capacity.update(room.states, restoring: restoringBytes, applied: appliedBytes, at: now)
         guard room.capacity.isDiskTight, !wasTight else { return }
         discarded.tidy(by: now)
@@ -35,6 +36,15 @@ extension Kernel {
 
     var isRewritingLargeState: Bool {
         jobs.values.contains { $0.work.rewritesData && servers[$0.server].map(isLargeOnDisk) == true }
+    }
+
+    /// The state of a deleted server may have been large.
+    private var isWritingLargeSnapshot: Bool {
+        jobs.values.contains { job in
+            guard case .snapshot = job.work else { return false }
+            return servers[job.server].map { room.states.peak(of: $0.slot) > room.capacity.plan?.smallState ?? 0 }
+                ?? true
+        }
     }
 
     /// The memory that the kernel knows to be in use.

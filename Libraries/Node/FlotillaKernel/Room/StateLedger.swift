@@ -23,6 +23,8 @@ struct StateLedger {
 
     subscript(slot: Int) -> Int { row(slot).bytes }
 
+    func peak(of slot: Int) -> Int { row(slot).peak }
+
     private func row(_ slot: Int) -> Row { (slot < rows.count ? rows[slot] : nil) ?? Row() }
 
     var dataBytes: Int { bytes - historyBytes }

@@ -26,9 +26,10 @@ package struct HeapTrimmer: Sendable {
         periodStart = now
         peak = needed
         guard resident > kept + Self.baseBytes else { return false }
-        // The last trim has freed nothing, and nothing has changed since.
-        if let last, abs(resident - last.resident) + abs(needed - last.needed) < 8 << 20, now - last.time < .seconds(60)
-        {
+        // The last trim has freed nothing, and nothing seems to have changed. But memory that is not counted may be free by
+        // now, such as that of a snapshot.
+        let pause = Duration.seconds(isNearLimit ? 3 : 60)
+        if let last, abs(resident - last.resident) + abs(needed - last.needed) < 8 << 20, now - last.time < pause {
             return false
         }
         last = (now, resident, needed)
