@@ -44,6 +44,17 @@ import Testing
         #expect(try rig.server("c", on: 3).failure == nil)
     }
 
+    @Test func `a tree drops history so that a halted member fits`() async throws {
+        let rig = try await RoomRig(["c": "queue", "t": "tree"], memory: 64 << 20)
+        for _ in 0..<7 {
+            try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), RoomRig.value))), to: "t")
+        }
+        try await rig.restart(3, memory: 2 << 20)
+        rig.fleet[3].kernel.haltForMemory(try rig.server("c", on: 3), needing: 900_000)
+        #expect(await rig.files.run(atMost: 30_000) { rig.fleet.server("c", on: 3).map { $0.failure == nil } == true })
+        #expect(try rig.server("t", on: 3).machine.historyBytes < 400_000)
+    }
+
     @Test func `a restart fits after the data has moved to another cluster`() async throws {
         let rig = try await RoomRig(["a": "queue", "b": "queue"], memory: 2 << 20)
         try await rig.enqueue(10, to: "a")

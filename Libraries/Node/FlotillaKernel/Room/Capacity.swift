@@ -59,13 +59,15 @@ struct Capacity {
     /// A snapshot keeps the state that it writes in memory, even what is deleted meanwhile.
     mutating func expectMemory() { memoryShortSince = nil }
 
-    /// - Parameter restoring: the memory of states that are being restored.
-    mutating func update(_ states: StateLedger, restoring: Int, applied: Int, at now: Instant) {
-        room.memory = memory(states, restoring: restoring, at: now)
+    /// - Parameters:
+    ///   - restoring: the memory of states that are being restored.
+    ///   - awaited: the memory that a halted server waits for.
+    mutating func update(_ states: StateLedger, restoring: Int, awaited: Int, applied: Int, at now: Instant) {
+        room.memory = memory(states, restoring: restoring, awaited: awaited, at: now)
         room.disk = disk(states, written: applied &- appliedAtMeasurement, at: now)
     }
 
-    private mutating func memory(_ states: StateLedger, restoring: Int, at now: Instant) -> Room.Space? {
+    private mutating func memory(_ states: StateLedger, restoring: Int, awaited: Int, at now: Instant) -> Room.Space? {
         guard let plan else { return nil }
         let resident = measurement.residentBytes ?? 0
         let used = states.bytes + restoring
@@ -74,8 +76,10 @@ struct Capacity {
             freeBytes: min(free, plan.restartLevel - states.peakBytes, plan.resident - resident),
             bytesWithReserve: min(plan.statesWithReserve - states.peakBytes, plan.residentWithReserve - resident),
             smallBytes: plan.smallState)
-        if used > plan.historyLevel {
-            space.limitHistory(of: states, to: plan.history, isUsedUp: free < plan.states / 32)
+        let lacking = states.bytes + awaited - plan.statesWithReserve
+        let historyBlocksServer = awaited > 0 && lacking > 0 && lacking <= states.historyBytes
+        if used > plan.historyLevel || historyBlocksServer {
+            space.limitHistory(of: states, to: plan.history, isUsedUp: historyBlocksServer || free < plan.states / 32)
         }
         memoryShortSince = space.freeBytes < plan.states / 32 ? memoryShortSince ?? now : nil
         space.isFreeing =

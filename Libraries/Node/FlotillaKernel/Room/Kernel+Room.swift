@@ -24,7 +24,8 @@ extension Kernel {
         let wasTight = room.capacity.isDiskTight
         if wasTight, isRewritingLargeState { room.capacity.expectDiskSpace() }
         if room.capacity.isShortOfMemory, isWritingLargeSnapshot { room.capacity.expectMemory() }
-        room.capacity.update(room.states, restoring: restoringBytes, applied: appliedBytes, at: now)
+        room.capacity.update(
+            room.states, restoring: restoringBytes, awaited: room.halted.leastBytes, applied: appliedBytes, at: now)
         guard room.capacity.isDiskTight, !wasTight else { return }
         discarded.tidy(by: now)
         resumeReclaiming()

@@ -7,6 +7,9 @@ struct MemoryWaiters {
 
     private var waiting: [(slot: Int, bytes: Int, since: Instant)] = []
 
+    /// What the smallest one needs; 0 if none waits.
+    var leastBytes: Int { waiting.lazy.map(\.bytes).min() ?? 0 }
+
     func contains(_ slot: Int) -> Bool { waiting.contains { $0.slot == slot } }
 
     mutating func add(_ slot: Int, needing bytes: Int, at now: Instant) { waiting.append((slot, bytes, now)) }
