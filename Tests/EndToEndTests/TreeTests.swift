@@ -32,7 +32,9 @@ import Testing
         let page = try String(contentsOf: Binaries.repository.appending(path: "docs/runbook.md"), encoding: .utf8)
         let recipe = try #require(page.firstMatch(of: /(?s)## A larger tree.*?```sh(.*?)```/)).1
         try await LocalCluster.with(3) { fleet in
-            try await fleet.must("cluster start shop --machine tree --set max-bytes=200 --set history-bytes=5000")
+            // With another `history-seconds`, a full tree drops its history after a few seconds.
+            let limits = "--set max-bytes=300 --set history-seconds=0 --set history-bytes=5000"
+            try await fleet.must("cluster start shop --machine tree \(limits)")
             for words in ["/a 1", "/leader me --ttl 900"] { try await fleet.must("put \(words) --cluster shop") }
             #expect(try await fleet.command("put /b 2 --cluster shop").error.contains("the tree is full"))
             #expect(try await fleet.command("limits --max-bytes 0 --cluster shop").status == 2)
@@ -43,7 +45,7 @@ import Testing
                     "-ec", setUp + recipe, fleet.directory.path(), Binaries.path("flotilla").absoluteURL.path(),
                     fleet.endpointList,
                 ])
-            #expect(ran.output == "max-bytes\t4294967296\nhistory-seconds\t3600\nhistory-bytes\t5000\n", "\(ran.error)")
+            #expect(ran.output == "max-bytes\t4294967296\nhistory-seconds\t0\nhistory-bytes\t5000\n", "\(ran.error)")
             try await fleet.killAndRestartAll()
             #expect(try await fleet.must("put /b 2 --cluster shop") == "ok index=4\n")
             #expect(try await fleet.must("tree /leader --cluster shop") == "/leader = me  (ttl 900)\n")
