@@ -91,6 +91,7 @@ private struct FullDiskLoad: Sendable {
     func run(until isOver: @escaping @Sendable () -> Bool) async {
         await withTaskGroup(of: Void.self) { group in
             let long = Counter.Command(amount: 1, annotation: ByteBuffer(repeating: 0, count: 16_000))
+            // These commands only fill the disk, and fail once it is full. The tally checks the puts.
             for counter in counters { group.addTask { while !isOver() { _ = try? await counter.process(long) } } }
             for store in stores + single {
                 group.addTask { while !isOver() { await store.write(tally) } }

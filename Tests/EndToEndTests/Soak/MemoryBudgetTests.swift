@@ -126,6 +126,7 @@ import Testing
 
     private func finish() {
         isOver = true
+        #expect(peak > 0, "the memory of the nodes could not be read")
         print("peak \(peak >> 20) MiB; \(smallCommands) puts in the small tree, the slowest in \(longestWait)")
     }
 }

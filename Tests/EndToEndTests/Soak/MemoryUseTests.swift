@@ -24,7 +24,9 @@ let isSoakingMemory = ProcessInfo.processInfo.environment["FLOTILLA_SOAK_MEMORY"
                     let values = try await client.overview(of: NodeName("n1")).values
                     let reported = Int(values.first { $0.name == "state_bytes" }?.value ?? 0)
                     let resident = fleet["n1"].memory.now
-                    guard range.contains(reported), resident < reported + reported / 4 + 96 << 20 else { return nil }
+                    guard range.contains(reported), resident > 0, resident < reported + reported / 4 + 96 << 20 else {
+                        return nil
+                    }
                     return " \(when) \(reported >> 20), \(resident >> 20);"
                 }
             }
