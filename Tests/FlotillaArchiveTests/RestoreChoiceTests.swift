@@ -41,6 +41,13 @@ import Testing
         }
     }
 
+    @Test func `a restored cluster does not stand in for its source at an earlier moment`() throws {
+        var copy = archived(restored, from: 15)
+        copy.archivedAt = 60
+        #expect(try choice(archived(old), copy, at: 20) == .restore(old))
+        #expect(try choice(archived(old), copy, at: 60) == .restore(restored))
+    }
+
     @Test func `of two namesakes none is guessed`() throws {
         #expect(try choice(archived(old), archived(other)).failure?.hasSuffix("--id: \(old), \(other)") == true)
     }

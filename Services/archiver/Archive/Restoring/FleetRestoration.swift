@@ -101,7 +101,9 @@ struct FleetRestoration: Sendable {
                 throw ArchiveError(.damaged, "'\(text)' is no identity of a cluster; `verify` tells more")
             }
             return RestoreChoice.Archived(
-                id: id, begins: own.map(\.time).min() ?? newest.time, deletedAt: try backups.deletion(after: newest),
+                id: id, begins: own.map(\.time).min() ?? newest.time,
+                archivedAt: (own.map(\.archivedAt).min() ?? 0) &* 1_000_000,
+                deletedAt: try backups.deletion(after: newest),
                 origin: newest.origin)
         }
         let present = holders.map { cluster in

@@ -7,6 +7,8 @@ enum RestoreChoice: Equatable {
         var id: ClusterID
         /// The time of its oldest snapshot.
         var begins: Int64
+        /// When that snapshot was archived.
+        var archivedAt: Int64 = 0
         var deletedAt: Int64?
         /// Tells it from namesakes in messages.
         var origin = ""
@@ -33,6 +35,13 @@ enum RestoreChoice: Equatable {
     /// - Parameter moment: `nil` for the latest state.
     init(_ name: ClusterName, archived: [Archived], holders: [Holder], moment: Int64?) {
         let time = moment ?? .max
+        let archived = archived.map { cluster in
+            guard archived.contains(where: { cluster.id.isRestored(from: $0.id) }) else { return cluster }
+            // The first snapshot of a restored cluster may have the time of its source, at which it did not exist.
+            var restored = cluster
+            restored.begins = max(cluster.begins, cluster.archivedAt)
+            return restored
+        }
         let begun = archived.filter { $0.begins <= time }
         // A cluster that was restored lives on in the new one.
         let last = begun.filter { old in !begun.contains { $0.id.isRestored(from: old.id) } }
