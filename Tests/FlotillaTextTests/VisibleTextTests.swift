@@ -7,11 +7,4 @@ import Testing
         #expect(VisibleText.lines([0x61, 0x0A, 0x09, 0x0D, 0xFF, 0xC2]) == Array("a\n\t\\r\\xFF\\xC2".utf8))
         #expect(VisibleText.json(Array("\"\u{7F}\u{9B}£\"".utf8)) == Array(#""\u007F\u009B£""#.utf8))
     }
-
-    @Test(arguments: FileFormat.allCases)
-    func `an export has no control character that a terminal obeys`(format: FileFormat) {
-        var text: [UInt8] = []
-        RecordWriter(format).append(key: Array("a".utf8), value: Array("\u{9B}2J".utf8), to: &text)
-        #expect(VisibleText.lines(text) == text)
-    }
 }

@@ -1,34 +1,38 @@
 extension UInt8 {
-    static let tab = UInt8(ascii: "\t")
-    static let lineFeed = UInt8(ascii: "\n")
-    static let carriageReturn = UInt8(ascii: "\r")
-    static let space = UInt8(ascii: " ")
-    static let quote = UInt8(ascii: "\"")
-    static let comma = UInt8(ascii: ",")
-    static let semicolon = UInt8(ascii: ";")
-    static let backslash = UInt8(ascii: "\\")
-    static let openingBrace = UInt8(ascii: "{")
+    @inlinable package static var tab: UInt8 { UInt8(ascii: "\t") }
+    @inlinable package static var lineFeed: UInt8 { UInt8(ascii: "\n") }
+    @inlinable package static var carriageReturn: UInt8 { UInt8(ascii: "\r") }
+    @inlinable package static var space: UInt8 { UInt8(ascii: " ") }
+    @inlinable package static var quote: UInt8 { UInt8(ascii: "\"") }
+    @inlinable package static var comma: UInt8 { UInt8(ascii: ",") }
+    @inlinable package static var semicolon: UInt8 { UInt8(ascii: ";") }
+    @inlinable package static var backslash: UInt8 { UInt8(ascii: "\\") }
+    @inlinable package static var openingBrace: UInt8 { UInt8(ascii: "{") }
 
     /// Whether the byte is an ASCII control character.
-    var isControl: Bool { self < 0x20 || self == 0x7F }
+    package var isControl: Bool { self < 0x20 || self == 0x7F }
+    /// Two digits.
+    package var hexadecimal: String { (self < 0x10 ? "0" : "") + String(self, radix: 16, uppercase: true) }
 }
 
 /// Counts lines that end with LF, CR LF or CR.
-struct LineCounter: Sendable {
+package struct LineCounter: Sendable {
     /// The line of the next byte, counted from 1.
-    private(set) var line = 1
+    package private(set) var line = 1
     private var isAfterReturn = false
 
-    mutating func take(_ byte: UInt8) {
+    package init() {}
+
+    package mutating func take(_ byte: UInt8) {
         if byte == .carriageReturn || (byte == .lineFeed && !isAfterReturn) { line += 1 }
         isAfterReturn = byte == .carriageReturn
     }
 }
 
 /// Finds UTF-8 characters in arbitrary bytes.
-enum UTF8Text {
+package enum UTF8Text {
     /// What begins at a position in the bytes.
-    enum Character: Equatable {
+    package enum Character: Equatable {
         /// A valid character, with its length in bytes.
         case whole(Int)
         /// The beginning of a character that the end of the bytes cuts off.
@@ -38,20 +42,20 @@ enum UTF8Text {
     }
 
     /// The byte order mark, which some programs write in front of a text.
-    static let mark: [UInt8] = [0xEF, 0xBB, 0xBF]
+    package static let mark: [UInt8] = [0xEF, 0xBB, 0xBF]
 
     /// Whether there is a byte order mark anywhere in the bytes.
-    static func hasMark(_ bytes: [UInt8]) -> Bool {
+    package static func hasMark(_ bytes: [UInt8]) -> Bool {
         bytes.indices.contains { bytes[$0] == 0xEF && bytes[$0...].starts(with: mark) }
     }
 
     /// The length of the control character that begins here, if one does: one of ASCII, or U+0080 to U+009F.
-    static func controlLength(at start: Int, in bytes: [UInt8]) -> Int? {
+    package static func controlLength(at start: Int, in bytes: [UInt8]) -> Int? {
         if bytes[start].isControl { return 1 }
         return bytes[start] == 0xC2 && start + 1 < bytes.count && (0x80...0x9F).contains(bytes[start + 1]) ? 2 : nil
     }
 
-    static func character(at start: Int, in bytes: [UInt8]) -> Character {
+    package static func character(at start: Int, in bytes: [UInt8]) -> Character {
         let (count, second): (Int, ClosedRange<UInt8>)
         switch bytes[start] {
         case 0x00...0x7F: return .whole(1)
@@ -72,7 +76,7 @@ enum UTF8Text {
     }
 
     /// Whether all of it is UTF-8.
-    static func isValid(_ bytes: [UInt8]) -> Bool {
+    package static func isValid(_ bytes: [UInt8]) -> Bool {
         var position = 0
         while position < bytes.count {
             guard case .whole(let count) = character(at: position, in: bytes) else { return false }

@@ -43,7 +43,7 @@ package enum EscapedText {
     }
 
     /// Returns the bytes that an escaped text stands for; `nil` if it has an invalid escape.
-    static func decode(_ text: [UInt8]) -> [UInt8]? {
+    package static func decode(_ text: [UInt8]) -> [UInt8]? {
         var bytes: [UInt8] = []
         bytes.reserveCapacity(text.count)
         var rest = text[...]

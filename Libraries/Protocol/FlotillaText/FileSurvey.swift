@@ -1,12 +1,12 @@
-/// Detects the encoding and the format of a file, which must be known before its first character is decoded.
+/// Detects the encoding and the shape of a file, which must be known before its first character is decoded.
 ///
-/// Pass all bytes to `take` once. Then `reader` returns a reader that suits them.
+/// Pass all bytes to `take` once.
 package struct FileSurvey: Sendable {
     /// How many bytes of the beginning are kept.
     private static let headBytes = 64 << 10
 
-    private var head: [UInt8] = []
-    private var byteCount = 0
+    package private(set) var head: [UInt8] = []
+    package private(set) var byteCount = 0
     private var lines = LineCounter()
     /// The first bytes of a character whose others are still to come.
     private var rest: [UInt8] = []
@@ -25,7 +25,7 @@ package struct FileSurvey: Sendable {
     package init() {}
 
     /// The first line with bytes that are not UTF-8.
-    private var strayLine: Int? { strayByteLine ?? (rest.isEmpty ? nil : lines.line) }
+    package var strayLine: Int? { strayByteLine ?? (rest.isEmpty ? nil : lines.line) }
 
     /// Takes the next bytes.
     package mutating func take(_ piece: [UInt8]) {
@@ -72,55 +72,12 @@ package struct FileSurvey: Sendable {
     }
 
     /// Whether the file can be read as lines of key, TAB and value. That is the default if no format is specified.
-    private var isPlainTSV: Bool {
+    package var isPlainTSV: Bool {
         hasTab && !hasLineWithoutTab && (lineHasTab || lineIsEmpty) && (hasLineFeed || !hasReturn) && utf16Order == nil
     }
 
-    /// - Parameter notes: receives the notes for the user about the choice.
-    private func style(_ format: FileFormat?, fileName: String, _ notes: inout [FileFinding]) -> RecordStyle {
-        if let format { return RecordStyle(format) }
-        guard let named = FileFormat(fileName: fileName), named != .tsv else { return .lines }
-        let isObject = head.first { !" \t\r\n".utf8.contains($0) } == .openingBrace
-        guard isPlainTSV, named == .csv || !isObject else { return RecordStyle(named) }
-        notes.append(
-            FileFinding("is read as TSV, since each line has a TAB; --format \(named) reads what the name says"))
-        return .lines
-    }
-
-    /// Returns a reader for the records of the file, from its first byte on.
-    ///
-    /// - Parameters:
-    ///   - format: the format that the user has specified, if any.
-    ///   - fileName: its extension may select a format too, unless the file is TSV.
-    /// - Throws: if it is not certain how the file must be read.
-    package func reader(_ format: FileFormat?, fileName: String) throws(FileFinding) -> RecordReader {
-        var notes: [FileFinding] = []
-        let style = style(format, fileName: fileName, &notes)
-        let encoding = try encoding(keepsBytes: style == .lines)
-        if let line = strayLine, encoding == .windows1252 {
-            notes.append(FileFinding(line: line, "is no UTF-8: the file is read as code page 1252"))
-        }
-        let parser: any RecordParser
-        switch style {
-        case .lines:
-            if let line = strayLine, encoding == .utf8 {
-                notes.append(
-                    FileFinding(line: line, "is no UTF-8 and is stored as it is; --format tsv reads code page 1252"))
-            }
-            if encoding != .utf8 { notes.append(FileFinding("the file is read as UTF-16")) }
-            parser = LineReader()
-        case .table(let separators):
-            var decoder = TextDecoder(encoding)
-            let isWhole = byteCount == head.count
-            let start = try decoder.decode(head, isLast: isWhole)
-            parser = TableReader(try TableLayout.find(in: start, isWhole: isWhole, separators: separators))
-        case .objects: parser = ObjectReader()
-        }
-        return RecordReader(TextDecoder(encoding), parser, notes)
-    }
-
     /// - Parameter keepsBytes: whether bytes that are not UTF-8 are binary data, and not text in another encoding.
-    func encoding(keepsBytes: Bool = false) throws(FileFinding) -> TextEncoding {
+    package func encoding(keepsBytes: Bool = false) throws(FileFinding) -> TextEncoding {
         try refuseOtherFiles()
         if let isBigEndian = utf16Order, !keepsBytes || hasLines(isBigEndian: isBigEndian) {
             return .utf16(isBigEndian: isBigEndian)

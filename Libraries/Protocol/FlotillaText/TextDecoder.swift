@@ -1,5 +1,5 @@
 /// How a file writes characters as bytes.
-enum TextEncoding: Equatable, Sendable {
+package enum TextEncoding: Equatable, Sendable {
     case utf8
     case utf16(isBigEndian: Bool)
     /// What Windows saves as ANSI in Western Europe and the Americas.
@@ -7,7 +7,7 @@ enum TextEncoding: Equatable, Sendable {
 }
 
 /// Converts text that arrives piece by piece to UTF-8 without a byte order mark.
-struct TextDecoder: Sendable {
+package struct TextDecoder: Sendable {
     /// The characters from 0x80 to 0x9F of code page 1252; 0 where it has none.
     private static let windows1252: [UInt16] = [
         0x20AC, 0, 0x201A, 0x0192, 0x201E, 0x2026, 0x2020, 0x2021, 0x02C6, 0x2030, 0x0160, 0x2039, 0x0152, 0, 0x017D, 0,
@@ -22,12 +22,12 @@ struct TextDecoder: Sendable {
     /// The first bytes of the text, while they may still turn out to be a byte order mark; `nil` afterwards.
     private var start: [UInt8]? = []
 
-    init(_ encoding: TextEncoding) { self.encoding = encoding }
+    package init(_ encoding: TextEncoding) { self.encoding = encoding }
 
     /// Takes more bytes and returns the text that can be decoded so far.
     ///
     /// - Parameter isLast: whether the file ends here.
-    mutating func decode(_ piece: [UInt8], isLast: Bool) throws(FileFinding) -> [UInt8] {
+    package mutating func decode(_ piece: [UInt8], isLast: Bool) throws(FileFinding) -> [UInt8] {
         let text =
             switch encoding {
             case .utf8: piece

@@ -1,5 +1,7 @@
+import FlotillaText
+
 /// How a file holds keys and values.
-package enum FileFormat: String, CaseIterable, Sendable {
+enum FileFormat: String, CaseIterable, Sendable {
     /// One pair per line: the key, a TAB, the value.
     case tsv
     /// A table, as spreadsheets save it.
@@ -8,7 +10,7 @@ package enum FileFormat: String, CaseIterable, Sendable {
     case jsonl
 
     /// The format that a name such as `csv` or `ndjson` stands for, in any case.
-    package init?(word: String) {
+    init?(word: String) {
         switch word.lowercased() {
         case "tsv", "tab": self = .tsv
         case "csv": self = .csv
@@ -18,7 +20,7 @@ package enum FileFormat: String, CaseIterable, Sendable {
     }
 
     /// The format that a file's extension stands for; `nil` if the extension is missing or unknown.
-    package init?(fileName: String) {
+    init?(fileName: String) {
         guard let dot = fileName.lastIndex(of: ".") else { return nil }
         self.init(word: String(fileName[dot...].dropFirst()))
     }

@@ -1,16 +1,18 @@
+import FlotillaText
+
 /// Reads lines of key, TAB and value from a stream, without waiting for its end.
 ///
 /// The encoding is detected from the first lines. Otherwise the stream is read like a file with no specified format.
-package struct StreamReader: RecordParser {
+struct StreamReader: RecordParser {
     /// The bytes that have arrived while the first line is incomplete.
     private var start: [UInt8] = []
     private var reader: RecordReader?
 
-    package init() {}
+    init() {}
 
-    package var notes: [FileFinding] { reader?.notes ?? [] }
+    var notes: [FileFinding] { reader?.notes ?? [] }
 
-    package mutating func read(
+    mutating func read(
         _ piece: [UInt8], isLast: Bool, into records: inout [FileRecord]
     ) throws(FileFinding) {
         guard reader == nil else {

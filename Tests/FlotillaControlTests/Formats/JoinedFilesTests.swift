@@ -1,5 +1,6 @@
 import Testing
 
+@testable import FlotillaControl
 @testable import FlotillaText
 
 /// Files that `cat` has joined.

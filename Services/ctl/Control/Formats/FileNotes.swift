@@ -1,3 +1,5 @@
+import FlotillaText
+
 /// The notes on a file. Each note is recorded once, for the first line that it applies to.
 struct FileNotes: Equatable, Sendable {
     /// The most notes that are kept. An endless stream could produce new ones forever.

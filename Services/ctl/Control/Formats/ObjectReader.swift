@@ -1,3 +1,5 @@
+import FlotillaText
+
 /// Reads one record from each JSON object. It accepts JSON Lines, and also an array of objects on any number of lines.
 struct ObjectReader: RecordParser {
     private var object: [UInt8] = []

@@ -1,5 +1,6 @@
 import Testing
 
+@testable import FlotillaControl
 @testable import FlotillaText
 
 /// What a file gives when it is read as `import` does it: once to its end, then once more for its records.

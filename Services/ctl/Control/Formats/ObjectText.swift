@@ -1,3 +1,4 @@
+import FlotillaText
 import Foundation
 
 /// A pair as a JSON object: `{"key":"a","value":"1"}`. Bytes that are not UTF-8 are written in Base64, as `key_base64`
@@ -115,9 +116,4 @@ enum ObjectText {
         text += VisibleText.json(quoted)
         text.append(.quote)
     }
-}
-
-extension UInt8 {
-    /// The byte as two hexadecimal digits.
-    var hexadecimal: String { (self < 0x10 ? "0" : "") + String(self, radix: 16, uppercase: true) }
 }

@@ -1,3 +1,5 @@
+import FlotillaText
+
 /// A row of a table.
 struct TableRow: Equatable, Sendable {
     /// The line on which the row begins, counted from 1.

@@ -1,6 +1,7 @@
 import FlotillaWire
 import Testing
 
+@testable import FlotillaControl
 @testable import FlotillaText
 
 /// What is exported comes back.
@@ -138,5 +139,12 @@ import Testing
                 #expect(records.allSatisfy { (1...Limits.keyBytes).contains($0.key.count) })
             }
         }
+    }
+
+    @Test(arguments: FileFormat.allCases)
+    func `an export has no control character that a terminal obeys`(format: FileFormat) {
+        var text: [UInt8] = []
+        RecordWriter(format).append(key: Array("a".utf8), value: Array("\u{9B}2J".utf8), to: &text)
+        #expect(VisibleText.lines(text) == text)
     }
 }

@@ -1,5 +1,6 @@
 import Testing
 
+@testable import FlotillaControl
 @testable import FlotillaText
 
 /// JSON Lines, and what people take for it.

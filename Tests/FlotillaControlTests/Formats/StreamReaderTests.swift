@@ -1,5 +1,6 @@
 import Testing
 
+@testable import FlotillaControl
 @testable import FlotillaText
 
 /// TSV that comes through a pipe.

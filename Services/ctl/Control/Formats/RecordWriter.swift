@@ -1,14 +1,16 @@
+import FlotillaText
+
 /// Writes keys and values so that any bytes can be read back, even after an editor or a spreadsheet has saved the file.
-package struct RecordWriter: Sendable {
+struct RecordWriter: Sendable {
     private let format: FileFormat
 
-    package init(_ format: FileFormat) { self.format = format }
+    init(_ format: FileFormat) { self.format = format }
 
     /// The first bytes of the file. For CSV: a byte order mark, by which Excel recognizes UTF-8, and the header row.
-    package var head: [UInt8] { format == .csv ? UTF8Text.mark + "key,value,escaped\n".utf8 : [] }
+    var head: [UInt8] { format == .csv ? UTF8Text.mark + "key,value,escaped\n".utf8 : [] }
 
     /// Appends a pair.
-    package func append(key: [UInt8], value: [UInt8], to text: inout [UInt8]) {
+    func append(key: [UInt8], value: [UInt8], to text: inout [UInt8]) {
         switch format {
         case .tsv where Self.fitsLine(key, value): text += key + [.tab] + value
         case .tsv, .jsonl: ObjectText.append(key: key, value: value, to: &text)

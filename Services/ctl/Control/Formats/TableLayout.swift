@@ -1,3 +1,4 @@
+import FlotillaText
 import Foundation
 
 /// Where the keys and the values of a table are.

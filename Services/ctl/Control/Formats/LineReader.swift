@@ -1,3 +1,5 @@
+import FlotillaText
+
 /// Reads lines of key, TAB and value. The value is everything from the first TAB to the line's end, including quotes.
 ///
 /// A line ends with LF or CR LF, or with the end of the file. Lines of only spaces or TABs are skipped. A line without

@@ -1,5 +1,6 @@
 import Testing
 
+@testable import FlotillaControl
 @testable import FlotillaText
 
 /// TSV that nobody calls so: what programs write, and what `list` prints.

@@ -1,3 +1,5 @@
+import FlotillaText
+
 /// Reads the records of a table.
 struct TableReader: RecordParser {
     private let layout: TableLayout

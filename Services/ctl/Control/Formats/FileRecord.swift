@@ -1,16 +1,17 @@
+import FlotillaText
 import FlotillaWire
 
 /// A key and its value, as a file has them.
-package struct FileRecord: Equatable, Sendable {
+struct FileRecord: Equatable, Sendable {
     /// The bytes of a put besides its key and value: the kind of command, and both lengths.
     private static let putBytes = 9
     /// The longest text of a record that a cluster can accept, even if all of it is escaped.
     static let textBytesMax = 6 * Limits.commandBytesMax + (64 << 10)
 
     /// The line on which the record begins, counted from 1.
-    package let line: Int
-    package let key: [UInt8]
-    package let value: [UInt8]
+    let line: Int
+    let key: [UInt8]
+    let value: [UInt8]
 
     /// - Throws: if the key is empty, or the pair is too large for any cluster.
     init(line: Int, key: [UInt8], value: [UInt8]) throws(FileFinding) {

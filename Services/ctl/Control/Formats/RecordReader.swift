@@ -1,5 +1,7 @@
+import FlotillaText
+
 /// Reads the records of a file, piece by piece. To read the file again, use a copy made before the first piece.
-package struct RecordReader: Sendable {
+struct RecordReader: Sendable {
     private var decoder: TextDecoder
     private var parser: any RecordParser
     private let encodingNotes: [FileFinding]
@@ -11,13 +13,13 @@ package struct RecordReader: Sendable {
     }
 
     /// The notes on how the file has been interpreted so far.
-    package var notes: [FileFinding] { encodingNotes + parser.notes }
+    var notes: [FileFinding] { encodingNotes + parser.notes }
 
     /// Takes more bytes and appends the records that are now complete. If it throws, `records` gets only records from
     /// before the invalid line.
     ///
     /// - Parameter isLast: whether the file ends here.
-    package mutating func read(
+    mutating func read(
         _ piece: [UInt8], isLast: Bool, into records: inout [FileRecord]
     ) throws(FileFinding) {
         try parser.read(try decoder.decode(piece, isLast: isLast), isLast: isLast, into: &records)

@@ -1,0 +1,46 @@
+import FlotillaText
+
+extension FileSurvey {
+    /// - Parameter notes: receives the notes for the user about the choice.
+    private func style(_ format: FileFormat?, fileName: String, _ notes: inout [FileFinding]) -> RecordStyle {
+        if let format { return RecordStyle(format) }
+        guard let named = FileFormat(fileName: fileName), named != .tsv else { return .lines }
+        let isObject = head.first { !" \t\r\n".utf8.contains($0) } == .openingBrace
+        guard isPlainTSV, named == .csv || !isObject else { return RecordStyle(named) }
+        notes.append(
+            FileFinding("is read as TSV, since each line has a TAB; --format \(named) reads what the name says"))
+        return .lines
+    }
+
+    /// Returns a reader for the records of the file, from its first byte on.
+    ///
+    /// - Parameters:
+    ///   - format: the format that the user has specified, if any.
+    ///   - fileName: its extension may select a format too, unless the file is TSV.
+    /// - Throws: if it is not certain how the file must be read.
+    func reader(_ format: FileFormat?, fileName: String) throws(FileFinding) -> RecordReader {
+        var notes: [FileFinding] = []
+        let style = style(format, fileName: fileName, &notes)
+        let encoding = try encoding(keepsBytes: style == .lines)
+        if let line = strayLine, encoding == .windows1252 {
+            notes.append(FileFinding(line: line, "is no UTF-8: the file is read as code page 1252"))
+        }
+        let parser: any RecordParser
+        switch style {
+        case .lines:
+            if let line = strayLine, encoding == .utf8 {
+                notes.append(
+                    FileFinding(line: line, "is no UTF-8 and is stored as it is; --format tsv reads code page 1252"))
+            }
+            if encoding != .utf8 { notes.append(FileFinding("the file is read as UTF-16")) }
+            parser = LineReader()
+        case .table(let separators):
+            var decoder = TextDecoder(encoding)
+            let isWhole = byteCount == head.count
+            let start = try decoder.decode(head, isLast: isWhole)
+            parser = TableReader(try TableLayout.find(in: start, isWhole: isWhole, separators: separators))
+        case .objects: parser = ObjectReader()
+        }
+        return RecordReader(TextDecoder(encoding), parser, notes)
+    }
+}
