@@ -11,6 +11,7 @@ let crypto = Target.Dependency.product(name: "Crypto", package: "swift-crypto")
 let asn1 = Target.Dependency.product(name: "SwiftASN1", package: "swift-asn1")
 let deque = Target.Dependency.product(name: "DequeModule", package: "swift-collections")
 let heap = Target.Dependency.product(name: "HeapModule", package: "swift-collections")
+let hashTrees = Target.Dependency.product(name: "HashTreeCollections", package: "swift-collections")
 let logging = Target.Dependency.product(name: "Logging", package: "swift-log")
 let memoryLogging = Target.Dependency.product(name: "InMemoryLogging", package: "swift-log")
 let lifecycle = Target.Dependency.product(name: "ServiceLifecycle", package: "swift-service-lifecycle")
@@ -92,7 +93,8 @@ let libraries: [Target] = [
     library("FlotillaStorage", in: "Node", ["FlotillaWire", "CFlotilla", nioCore, deque], isHot: true),
     library("FlotillaMachine", in: "StateMachines", ["FlotillaWire", nioCore], isHot: true),
     library("FlotillaMachines", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, deque], isHot: true),
-    library("FlotillaCoding", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore], isHot: true),
+    library(
+        "FlotillaCoding", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, hashTrees], isHot: true),
     library(
         "FlotillaKernel", in: "Node",
         [
@@ -119,7 +121,10 @@ let libraries: [Target] = [
         ], isHot: true),
     library(
         "FlotillaTesting", in: "StateMachines",
-        ["FlotillaSimulation", "FlotillaKernel", "FlotillaConsensus", "FlotillaMachine", "FlotillaWire", nioCore]),
+        [
+            "FlotillaSimulation", "FlotillaKernel", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
+            "FlotillaWire", nioCore,
+        ]),
     library(
         "FlotillaClient", in: "SDK",
         [
@@ -148,6 +153,8 @@ let libraries: [Target] = [
         ]),
     // `Data`, `Date` and `UUID` as commands, replies and queries. No other library may depend on it.
     library("FlotillaFoundation", in: "StateMachines", ["FlotillaCoding", "FlotillaWire"]),
+    // The same for `Result`.
+    library("FlotillaResult", in: "StateMachines", ["FlotillaWire", nioCore]),
 ]
 
 // Each service is a library with its logic, so that it can be tested, and a main of a few lines.
@@ -232,7 +239,7 @@ let examples: [Target] = [
     part("Seats", in: "Examples/seats/Seats", ["FlotillaMachine", "FlotillaWire", nioCore]),
     program(
         "SeatsNode", in: "Examples/seats/Main",
-        ["Seats", "FlotillaNode", "FlotillaMachine", "FlotillaWire", lifecycle, logging, signals]),
+        ["Seats", "FlotillaEmbedded", lifecycle, logging, signals]),
     program("Jobs", in: "Examples/jobs/Main", ["Flotilla", lifecycle, logging, signals]),
     part("Accounts", in: "Examples/bank/Accounts", ["FlotillaCoding", "FlotillaMachine", "FlotillaWire"]),
     program(
@@ -248,7 +255,10 @@ let examples: [Target] = [
 let testTargets: [Target] = [
     tests(
         "DocsTests",
-        ["FlotillaCoding", "FlotillaEmbedded", "FlotillaTesting", "Hall", hummingbird, lifecycle, logging, signals]),
+        [
+            "FlotillaCoding", "FlotillaEmbedded", "FlotillaTesting", "Hall", "FlotillaResult", hashTrees, hummingbird,
+            lifecycle, logging, signals,
+        ]),
     tests("HallTests", ["Hall", "FlotillaTesting", "FlotillaWire"]),
     tests("SeatsTests", ["Seats", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
     tests("BankTests", ["Accounts", "FlotillaCoding", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
@@ -258,7 +268,7 @@ let testTargets: [Target] = [
         "FlotillaNodeTests",
         [
             "FlotillaNode", "FlotillaKernel", "FlotillaConsensus", "FlotillaClient", "FlotillaMachine",
-            "FlotillaStorage", "FlotillaWire", "CFlotilla", nioCore, logging, memoryLogging,
+            "FlotillaStorage", "FlotillaWire", "CFlotilla", nioCore, logging, nioPosix, memoryLogging,
         ]),
     tests(
         "FlotillaNodeServiceTests",
@@ -273,7 +283,7 @@ let testTargets: [Target] = [
         "FlotillaEmbeddedTests",
         [
             "FlotillaEmbedded", "FlotillaClient", "FlotillaMachines", "FlotillaNode", "FlotillaTestNode",
-            "FlotillaWire", "Hall", nioCore, logging, lifecycle, signals, metrics, hummingbird,
+            "FlotillaCoding", "FlotillaWire", "Hall", nioCore, logging, lifecycle, signals, metrics, hummingbird,
         ]),
     tests("FlotillaWireTests", ["FlotillaWire", "CFlotilla", nioCore]),
     tests("FlotillaTextTests", ["FlotillaText", "FlotillaWire"]),
@@ -281,7 +291,7 @@ let testTargets: [Target] = [
     tests(
         "FlotillaSecurityTests",
         [
-            "FlotillaSecurity", "FlotillaAccess", "FlotillaNode", "FlotillaClient", "FlotillaMachine",
+            "FlotillaSecurity", "FlotillaAccess", "FlotillaNode", "Flotilla", "FlotillaClient", "FlotillaMachine",
             "FlotillaMachines", "FlotillaStorage", "FlotillaWire", nioCore, nioEmbedded, nioPosix, nioSSL, nioTLS, x509,
             crypto, asn1, logging, memoryLogging,
         ]),
@@ -292,7 +302,8 @@ let testTargets: [Target] = [
     tests(
         "FlotillaCodingTests",
         [
-            "FlotillaCoding", "FlotillaConsensus", "FlotillaFoundation", "FlotillaMachine", "FlotillaTesting",
+            "FlotillaCoding", "FlotillaConsensus", "FlotillaFoundation", "FlotillaResult", hashTrees, "FlotillaMachine",
+            "FlotillaTesting",
             "FlotillaWire", nioCore,
         ]),
     tests(
@@ -325,7 +336,8 @@ let testTargets: [Target] = [
     tests(
         "FlotillaControlTests",
         [
-            "FlotillaControl", "FlotillaCommandLine", "FlotillaMachines", "FlotillaSecurity", "FlotillaStorage",
+            "FlotillaControl", "FlotillaCommandLine", "FlotillaText", "FlotillaMachines", "FlotillaSecurity",
+            "FlotillaStorage",
             "FlotillaWire",
             "FlotillaTestNode", nioCore, nioPosix, arguments, x509,
         ]),
@@ -391,6 +403,7 @@ let products: [Product] = [
     .library(
         name: "FlotillaFoundation",
         targets: ["FlotillaFoundation", "FlotillaCoding", "FlotillaMachine", "FlotillaWire"]),
+    .library(name: "FlotillaResult", targets: ["FlotillaResult", "FlotillaWire"]),
     .library(name: "FlotillaTesting", targets: ["FlotillaTesting", "FlotillaMachine", "FlotillaWire"]),
     .library(
         name: "FlotillaNode",

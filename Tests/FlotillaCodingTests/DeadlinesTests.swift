@@ -24,7 +24,9 @@ import Testing
             }
         }
         mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
-            if case .timeout(let name) = event { fired.append(name) }
+            guard case .timeout(let name) = event else { return }
+            fired.append(name)
+            deadlines[name] = nil
         }
         func entered(_ role: MachineRole, effects: inout Effects) {}
         func answer(_ query: Nothing, at context: QueryContext) -> [String] { fired }
@@ -49,5 +51,36 @@ import Testing
         #expect(try cluster.query(Nothing()) == ["exact", "plain"])
         try cluster.advance(by: .seconds(10))
         #expect(try cluster.query(Nothing()) == ["exact", "plain", "moved"])
+    }
+
+    /// Each list has one deadline for all its reminders, and each timeout sends one of them.
+    private struct Reminders: CodableMachine {
+        var left: [String: Int] = [:]
+        var deadlines: [String: LeaderTime] = [:]
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ lists: [String: Int], at context: ApplyContext, effects: inout Effects) {
+            left = lists
+            deadlines = lists.mapValues { _ in context.time }
+        }
+        mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
+            guard case .timeout(let name) = event else { return }
+            left[name]? -= 1
+            if left[name] == 0 { deadlines[name] = nil }
+        }
+        func answer(_ query: Nothing, at context: QueryContext) -> [Int] { left.values.sorted() }
+    }
+
+    @Test func `a deadline that stays fires again`() throws {
+        let cluster = try TestCluster(of: Reminders.self)
+        try cluster.process(["mails": 20])
+        try cluster.advance(by: .seconds(30))
+        #expect(try cluster.query(Nothing()) == [0])
+    }
+
+    @Test func `deadlines that are never removed take turns, and don't flood the log`() throws {
+        let cluster = try TestCluster(of: Reminders.self)
+        try cluster.process(Dictionary(uniqueKeysWithValues: (1...40).map { ("\($0)", 100) }))
+        try cluster.advance(by: .seconds(16))
+        #expect(Set(try cluster.query(Nothing())) == [97, 98])
     }
 }

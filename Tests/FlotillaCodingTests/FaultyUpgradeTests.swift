@@ -37,6 +37,16 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { balance }
     }
 
+    /// It takes a fee, without a version.
+    private struct GreedyTill: CodableMachine {
+        var balance = 0
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ command: Till.Command, at context: ApplyContext, effects: inout Effects) {
+            if case .pay(_, let amount) = command { balance += amount - 1 }
+        }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int { 0 }
+    }
+
     private func paid() throws -> TestCluster<Till> {
         let cluster = try TestCluster(of: Till.self)
         try cluster.process(.pay("anna", amount: 1_000))
@@ -66,5 +76,15 @@ import Testing
         #expect(error.code == .halted)
         #expect(["'cancelled'", "optional"].allSatisfy { error.message.contains($0) }, "\(error)")
         #expect(error.message.ranges(of: ".snap").count == 1 && !error.message.contains("files can't be read"))
+    }
+
+    @Test func `a missing field is found even if the test has taken no snapshot`() throws {
+        expectError(naming: "halted", "'cancelled'") { _ = try paid().upgrade(to: CountingTill.self) }
+    }
+
+    @Test func `a command that does something else without a version is named`() throws {
+        expectError(naming: "pay(", "`balance` is 1000 against 999", "version") {
+            _ = try paid().upgrade(to: GreedyTill.self)
+        }
     }
 }

@@ -1,6 +1,7 @@
 import FlotillaCoding
 import FlotillaMachine
 import FlotillaWire
+import Foundation
 import Testing
 
 /// What Flotilla's own types look like within the state of a machine.
@@ -44,5 +45,11 @@ import Testing
         #expect(time + .seconds(-6) == LeaderTime(nanosecondsSince1970: 0))
         #expect(time + .seconds(Int64.max) == LeaderTime(nanosecondsSince1970: .max))
         #expect(time + .seconds(Int64.min) == LeaderTime(nanosecondsSince1970: 0))
+    }
+
+    @Test func `the leader's time is a date, and back`() {
+        let date = Date(timeIntervalSince1970: 1_800_000_000.5)
+        #expect(LeaderTime(date).date == date)
+        #expect([Date.distantPast, .distantFuture].map { LeaderTime($0).nanosecondsSince1970 } == [0, .max])
     }
 }

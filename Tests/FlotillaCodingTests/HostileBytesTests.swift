@@ -118,9 +118,10 @@ import Testing
 
     /// What a type keeps of its decoder finds nothing when the bytes are gone.
     @Test func `a decoder that is kept reads nothing any more`() throws {
-        final class Kept: Decodable {
+        final class Kept: Codable {
             let decoder: any Decoder
             init(from decoder: any Decoder) throws { self.decoder = decoder }
+            func encode(to encoder: any Encoder) {}
         }
         let written = bytes(of: ["a": 1])
         let kept = try CodedValue.read(Kept.self, from: written)

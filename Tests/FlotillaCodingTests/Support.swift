@@ -1,6 +1,7 @@
 import FlotillaCoding
 import FlotillaWire
 import NIOCore
+import Testing
 
 /// What every value begins with.
 let mark: [UInt8] = [0xd9, 0xd9, 0xf7]
@@ -11,7 +12,7 @@ func bytes(of value: some FlotillaCodable) -> [UInt8] {
     return Array(buffer.readableBytesView)
 }
 
-/// Reads a value as a machine reads replies and queries.
+/// Reads a value as a client reads replies.
 func read<Value: FlotillaCodable>(_ type: Value.Type = Value.self, from bytes: [UInt8]) throws(WireError) -> Value {
     var reader = WireReader(ByteBuffer(bytes: bytes))
     return try Value(from: &reader)
@@ -29,4 +30,12 @@ func readStrictly<Value: FlotillaCodable>(
 func bytes(inHexadecimal text: String) -> [UInt8] {
     let digits = Array(text.filter { $0 != " " })
     return stride(from: 0, to: digits.count - 1, by: 2).compactMap { UInt8(String(digits[$0...$0 + 1]), radix: 16) }
+}
+
+/// Expects a `FlotillaError` whose code and message have all these texts.
+func expectError(naming texts: String..., at place: SourceLocation = #_sourceLocation, _ body: () throws -> Void) {
+    let error = #expect(throws: FlotillaError.self, sourceLocation: place) { try body() }
+    for text in texts {
+        #expect(error?.description.contains(text) == true, "\(String(describing: error))", sourceLocation: place)
+    }
 }

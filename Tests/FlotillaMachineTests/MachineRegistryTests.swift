@@ -69,4 +69,23 @@ struct MachineRegistryTests {
                 && error.message.contains("BadSettings")
         }
     }
+
+    private enum Other {
+        struct Constant: StateMachine {
+            init(configuration: MachineConfiguration) {}
+            func apply(_ command: Nothing, at context: ApplyContext, effects: inout Effects) {}
+            func answer(_ query: Nothing, at context: QueryContext) -> Int64 { 0 }
+        }
+    }
+
+    @Test func `two types with one default name are refused, unless one is named on purpose`() throws {
+        var registry = MachineRegistry()
+        for _ in 0..<2 { registry.register(Constant.self) }
+        try registry.checkNames()
+        registry.register(Other.Constant.self)
+        let error = #expect(throws: FlotillaError.self) { try registry.checkNames() }
+        #expect(error?.message.contains("Other.Constant share the name 'Constant'") == true)
+        registry.register(Other.Constant.self, as: "Constant")
+        try registry.checkNames()
+    }
 }

@@ -76,6 +76,7 @@ public final class Kernel {
         /// Events for the log of the process.
         public var events: [KernelEvent] = []
         package var healing: [HealingEvent] = []
+        package var warnings: [MachineWarning] = []
     }
 
     /// A node to connect to.

@@ -31,7 +31,8 @@ extension CodableMachine {
             pieces[index] = ByteBuffer()
         }
         self = try CodedValue.read(
-            Self.self, from: bytes, adviceIfMissing: "Make the field optional, or go back to the earlier code")
+            Self.self, from: bytes, .reported,
+            adviceIfMissing: "Make the field optional, or go back to the earlier code")
     }
 }
 

@@ -41,6 +41,9 @@ where Command: FlotillaCodable {
 }
 
 extension CodableMachine {
+    /// `true`, since the encoding is deterministic.
+    public static var hasComparableSnapshots: Bool { true }
+
     /// None.
     public var deadlines: [String: LeaderTime] { [:] }
 

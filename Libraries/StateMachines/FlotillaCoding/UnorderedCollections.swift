@@ -1,3 +1,5 @@
+import HashTreeCollections
+
 /// What `Codable` writes in the order in which it happens to be in memory, which differs from process to process.
 protocol Unordered {
     static var kindOfList: OpenContainer.Kind { get }
@@ -22,6 +24,7 @@ extension Set: Unordered {
 extension Set where Element: Encodable {
     /// Encodes the set as the standard library does. If a wrapper calls this for Flotilla's encoder, the elements are
     /// sorted, so that every process writes the same bytes.
+    @_documentation(visibility: internal)
     public func encode(to encoder: any Encoder) throws { try encodeInPlace(to: encoder) }
 }
 
@@ -33,5 +36,14 @@ extension Dictionary: Unordered {
 extension Dictionary where Key: Encodable, Value: Encodable {
     /// Encodes the dictionary as the standard library does. If a wrapper calls this for Flotilla's encoder, the pairs
     /// are sorted, so that every process writes the same bytes.
+    @_documentation(visibility: internal)
     public func encode(to encoder: any Encoder) throws { try encodeInPlace(to: encoder) }
+}
+
+extension TreeSet: Unordered {
+    static var kindOfList: OpenContainer.Kind { .set }
+}
+
+extension TreeDictionary: Unordered {
+    static var kindOfList: OpenContainer.Kind { .pairs }
 }

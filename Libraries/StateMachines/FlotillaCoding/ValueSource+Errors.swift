@@ -4,6 +4,7 @@ import FlotillaWire
 extension ValueSource {
     /// How many unknown fields an error names.
     private static let unknownNamedMax = 3
+    private static let unreadPartsMax = 64
     /// How many bytes of a name an error shows. The key of a dictionary is a name too, and may have any length.
     private static let nameBytesMax = 48
 
@@ -33,12 +34,24 @@ extension ValueSource {
         return WireError(.malformed, "\(type) can't be read\(location): \(reason)")
     }
 
+    /// A field or an element that its type has not read.
+    struct UnreadPart {
+        var name: String
+        var description: String
+    }
+
+    /// The first unread part of each name.
+    @inline(never)
+    func unreadParts(except names: Set<String> = []) -> [UnreadPart] {
+        var found: [UnreadPart] = []
+        collectUnread(at: 0, path: [], except: names, into: &found)
+        return found
+    }
+
     /// The error for a value with fields or elements that its type has not read.
     @inline(never)
-    func explainUnread(by type: any Any.Type) -> WireError {
-        var found: [String] = []
-        collectUnread(at: 0, path: [], into: &found)
-        let named = found.prefix(Self.unknownNamedMax).joined(separator: ", ")
+    static func explain(_ found: [UnreadPart], of type: any Any.Type) -> WireError {
+        let named = found.prefix(unknownNamedMax).map(\.description).joined(separator: ", ")
         return WireError(
             .malformed, "\(type) does not know \(named)\(found.count > Self.unknownNamedMax ? " and more" : "")")
     }
@@ -64,14 +77,16 @@ extension ValueSource {
         return "the unlabelled value at position \(Int(position) + 1) ('\(name)') of the case '\(owner)'"
     }
 
-    private func collectUnread(at start: Int, path: [String], into found: inout [String]) {
-        for part in parts(at: start) where found.count <= Self.unknownNamedMax {
+    private func collectUnread(at start: Int, path: [String], except names: Set<String>, into found: inout [UnreadPart])
+    {
+        for part in parts(at: start) where found.count < Self.unreadPartsMax {
             if isMarked(part.start) {
-                collectUnread(at: part.value.lowerBound, path: path + [part.name], into: &found)
-            } else {
+                collectUnread(at: part.value.lowerBound, path: path + [part.name], except: names, into: &found)
+            } else if !names.contains(part.name), !found.contains(where: { $0.name == part.name }) {
                 let isField = part.start != part.value.lowerBound
                 let what = isField ? Self.describe(field: part.name, in: path) : "the element \(part.name)"
-                found.append(path.isEmpty ? what : "\(what) at \(path.joined(separator: "."))")
+                let place = path.isEmpty ? "" : " at \(path.joined(separator: "."))"
+                found.append(UnreadPart(name: part.name, description: what + place))
             }
         }
     }

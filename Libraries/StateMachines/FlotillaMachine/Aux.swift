@@ -49,6 +49,7 @@ public struct AuxContext: Sendable {
 }
 
 /// An `AuxEvent` whose command is still encoded.
+@_documentation(visibility: internal)
 public enum RawAuxEvent: Sendable {
     case call(ByteBuffer)
     case cast(ByteBuffer)

@@ -1,6 +1,7 @@
 import FlotillaWire
 
 /// Why a state machine halted.
+@_documentation(visibility: internal)
 public struct MachineFailure: Error, Sendable, CustomStringConvertible {
     /// The entry that it could not apply.
     public var index: LogIndex

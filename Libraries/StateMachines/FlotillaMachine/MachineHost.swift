@@ -4,6 +4,7 @@ import NIOCore
 /// A state machine of any type, as the kernel uses it. One virtual call serves a whole run of entries.
 ///
 /// Not thread-safe: it belongs to the kernel that hosts its server.
+@_documentation(visibility: internal)
 open class HostedMachine {
     /// For subclasses.
     public init() {}
@@ -72,6 +73,9 @@ open class HostedMachine {
     /// - Throws: `WireError` if pieces are missing. Discard the machine then.
     open func finishRestore() throws(WireError) {}
 
+    /// The fields of the restored snapshot that this code does not have, in words.
+    package var lostFields: [String] { [] }
+
     /// The client sessions. They change as entries are applied.
     open var sessions: SessionTable { SessionTable() }
 
@@ -131,6 +135,7 @@ open class HostedMachine {
 }
 
 /// Hosts a state machine of a known type.
+@_documentation(visibility: internal)
 public final class MachineHost<Machine: StateMachine>: HostedMachine {
     /// The state.
     @usableFromInline var machine: Machine
@@ -140,6 +145,8 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     @usableFromInline var deadlineTimers: DeadlineTimers?
     /// The pieces of a snapshot that the machine takes all at once.
     private var pieces: [ByteBuffer] = []
+    /// `nil` unless the state was restored.
+    private var lost: LostFields?
 
     private let watched = Machine.self as? any MachineWithWatches.Type
     private let withHistory = Machine.self as? any MachineWithHistory.Type
@@ -163,6 +170,7 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
         _ entries: ByteBuffer, version: inout MachineVersion, replies: inout Replies?, effects: inout Effects
     ) throws(MachineFailure) -> (index: LogIndex, term: Term) {
         let start = effects.list.count
+        deadlineTimers?.noteTimeouts(in: entries)
         defer { deadlineTimers?.note(effects, from: start) }
         return try machine.applyRun(entries, version: &version, sessions: &table, replies: &replies, effects: &effects)
     }
@@ -196,13 +204,23 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     public override func freeze() -> StateSnapshot? { machine.snapshot() }
 
     public override func restore(_ piece: ByteBuffer) throws(WireError) {
-        if Machine.self is any WholeSnapshotMachine.Type { pieces.append(piece) } else { try machine.restore(piece) }
+        if Machine.self is any WholeSnapshotMachine.Type { return pieces.append(piece) }
+        try collectingLostFields { () throws(WireError) in try machine.restore(piece) }
     }
 
     public override func finishRestore() throws(WireError) {
-        if let type = Machine.self as? any WholeSnapshotMachine.Type { try restoreWhole(as: type) }
-        try machine.finishRestore()
+        try collectingLostFields { () throws(WireError) in
+            if let type = Machine.self as? any WholeSnapshotMachine.Type { try restoreWhole(as: type) }
+            try machine.finishRestore()
+        }
     }
+
+    private func collectingLostFields(_ body: () throws(WireError) -> Void) throws(WireError) {
+        lost = lost ?? LostFields(dropped: Machine.droppedFields)
+        try lost?.collect(in: body)
+    }
+
+    package override var lostFields: [String] { lost?.descriptions ?? [] }
 
     /// - Parameter type: the machine's own, as one that takes all pieces at once.
     private func restoreWhole<Whole: WholeSnapshotMachine>(as type: Whole.Type) throws(WireError) {
@@ -263,7 +281,7 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     }
 
     private static func auxCommand(in bytes: ByteBuffer) throws(WireError) -> Machine.AuxCommand {
-        var reader = WireReader(bytes)
+        var reader = WireReader(query: bytes)
         return try Machine.AuxCommand(from: &reader)
     }
 

@@ -14,17 +14,35 @@ public struct MachineRegistry: Sendable {
     /// The machines that only the node itself uses.
     private var hidden: Set<String> = []
 
+    /// The types that have got a name only because it is the name of the type.
+    private var namesakes: [String: [any Any.Type]] = [:]
+
     /// An empty registry.
     public init() {}
 
     /// Registers a machine under its `registryName`. Replaces a machine that has the name already.
+    ///
+    /// But if two types share a name by accident, such as `Visits.Machine` and `Quota.Machine`, no node starts with this registry.
     public mutating func register<Machine: StateMachine>(_ type: Machine.Type) {
-        register(type, as: Machine.registryName)
+        let name = Machine.registryName
+        let others = namesakes[name, default: []].filter { $0 != type }
+        register(type, as: name)
+        if name == String(describing: type) { namesakes[name] = others + [type] }
+    }
+
+    /// Throws if one type would take over the clusters of another by accident.
+    package func checkNames() throws(FlotillaError) {
+        guard let (name, types) = namesakes.filter({ $0.value.count > 1 }).min(by: { $0.key < $1.key }) else { return }
+        throw FlotillaError(
+            .invalidArgument,
+            "the machines \(types.map { String(reflecting: $0) }.joined(separator: " and ")) share the name '\(name)', so one "
+                + "would run on the other's data. Give the new one its own `static var registryName`")
     }
 
     /// Registers a machine under a name. Replaces a machine that has the name already.
     public mutating func register<Machine: StateMachine>(_ type: Machine.Type, as name: String) {
         proven.remove(name)
+        namesakes[name] = nil
         ranges[name] = Machine.versions
         types[name] = ObjectIdentifier(type)
         factories[name] = { MachineHost(try Machine(configuration: $0), aux: Machine.makeAux(configuration: $0)) }
@@ -74,6 +92,7 @@ public struct MachineRegistry: Sendable {
     ///
     /// - Throws: `FlotillaError` with `unknownMachine`, or with `invalidArgument` and the machine's own error if it
     ///   refuses the configuration.
+    @_documentation(visibility: internal)
     public func makeMachine(
         named name: String, configuration: MachineConfiguration
     ) throws(FlotillaError) -> sending HostedMachine {
@@ -89,6 +108,7 @@ public struct MachineRegistry: Sendable {
     /// Makes a machine that is ready to restore a snapshot.
     ///
     /// - Throws: like `makeMachine`.
+    @_documentation(visibility: internal)
     public func restoreMachine(
         named name: String, configuration: MachineConfiguration
     ) throws(FlotillaError) -> MachineRestorer {

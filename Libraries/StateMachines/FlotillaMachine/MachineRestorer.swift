@@ -4,9 +4,11 @@ import NIOCore
 /// Restores a machine from a snapshot, on any thread, and hands it over once it is complete. Calls must not overlap.
 ///
 /// Unchecked, because calls follow one another, and nothing else refers to the machine before it is handed over.
+@_documentation(visibility: internal)
 public final class MachineRestorer: @unchecked Sendable {
     /// `nil` once the machine was handed over or has refused a piece.
     private var machine: HostedMachine?
+    private var isComplete = false
 
     /// Restores into a new machine that nothing else refers to.
     public init(_ machine: sending HostedMachine) { self.machine = machine }
@@ -35,13 +37,21 @@ public final class MachineRestorer: @unchecked Sendable {
     /// Frees what was restored so far.
     package func discard() { machine = nil }
 
+    /// Does the work that follows the last piece, so that `finish` is quick. Some machines decode their whole state then.
+    package func complete() throws(WireError) {
+        guard !isComplete else { return }
+        let restored = try take()
+        try restored.finishRestore()
+        machine = restored
+        isComplete = true
+    }
+
     /// Returns the restored machine.
     ///
     /// - Throws: `WireError` if pieces are missing, one was refused, or the machine was returned before.
     public func finish() throws(WireError) -> sending HostedMachine {
-        let restored = try take()
-        try restored.finishRestore()
-        return restored
+        try complete()
+        return try take()
     }
 
     private func take() throws(WireError) -> sending HostedMachine {

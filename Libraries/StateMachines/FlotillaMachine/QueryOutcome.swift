@@ -59,6 +59,7 @@ public struct ReadEntries: Sendable {
 }
 
 /// A query that needs commands from the log, independent of the machine's types.
+@_documentation(visibility: internal)
 public struct PendingRead: Sendable {
     /// The indexes of the commands.
     public let indexes: [LogIndex]

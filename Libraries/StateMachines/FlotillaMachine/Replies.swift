@@ -4,6 +4,7 @@ import NIOCore
 /// The replies to a run of entries, in one buffer.
 ///
 /// If nobody waits for them, the members may still compare their checksum. Then only that is kept.
+@_documentation(visibility: internal)
 public struct Replies: Sendable {
     @usableFromInline var buffer = ByteBuffer()
     @usableFromInline var endings: [Int] = []

@@ -6,6 +6,7 @@ import NIOCore
 ///
 /// The table is part of the replicated state: only entries of the log change it, it is the same on every member, and
 /// snapshots contain it. A session's number is the index of the entry that registered it.
+@_documentation(visibility: internal)
 public struct SessionTable: Sendable {
     /// What to do with a command of a session.
     public enum Admission: Equatable, Sendable {

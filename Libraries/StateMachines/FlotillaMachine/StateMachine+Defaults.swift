@@ -8,6 +8,8 @@ extension StateMachine {
     public static var versions: ClosedRange<MachineVersion> { 0...0 }
     /// `false`.
     public static var hasComparableSnapshots: Bool { false }
+    /// None.
+    public static var droppedFields: Set<String> { [] }
     /// Nothing.
     public var overview: [NamedValue] { [] }
     /// Not known.

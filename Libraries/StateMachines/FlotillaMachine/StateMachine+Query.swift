@@ -6,7 +6,7 @@ extension StateMachine {
     public func answerQuery(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
     ) throws(WireError) -> PendingRead? {
-        var reader = WireReader(query)
+        var reader = WireReader(query: query)
         let question = try Query(from: &reader)
         switch lookUp(question, at: context) {
         case .answer(let answer):

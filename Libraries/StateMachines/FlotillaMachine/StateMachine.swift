@@ -62,12 +62,18 @@ public protocol StateMachine: Sendable {
     /// it.
     static var versions: ClosedRange<MachineVersion> { get }
 
-    /// Whether equal states give equal snapshots. `false` by default.
+    /// Whether equal states give equal snapshots. `true` for a `CodableMachine`, and otherwise `false` by default.
     ///
     /// If `true`, members compare their states now and then. So the bytes must not depend on the order of a
     /// `Dictionary` or a `Set`, nor on the way in which the state was reached; a restored state must give the bytes
     /// that it was restored from.
     static var hasComparableSnapshots: Bool { get }
+
+    /// The names of `Codable` fields that earlier code had anywhere in the state, and that are removed on purpose.
+    ///
+    /// A snapshot with any other unknown field is restored without it too. But the node logs that, and
+    /// `TestCluster.upgrade` fails.
+    static var droppedFields: Set<String> { get }
 
     /// Makes the state before the first command. Called on every member when its server starts, and before a snapshot
     /// is restored.
@@ -166,6 +172,8 @@ public protocol StateMachine: Sendable {
     ) -> Reply?
 
     /// Answers a query from the current state. Called only by the default `lookUp`, on the member that was asked.
+    ///
+    /// To throw from it, conform to `MachineWithThrowingQueries`.
     func answer(_ query: Query, at context: QueryContext) -> Answer
 
     /// Answers a query, or names the commands in the log that the answer needs. Called on the member that was asked. By

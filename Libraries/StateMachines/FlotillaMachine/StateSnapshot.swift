@@ -57,6 +57,7 @@ extension WireCodable {
     /// - Throws: `WireError` if the piece does not contain exactly one.
     public init(wholePiece piece: ByteBuffer) throws(WireError) {
         var reader = WireReader(piece)
+        reader.unknownFields = .reported
         try self.init(from: &reader)
         guard reader.remaining == 0 else {
             throw WireError(.malformed, "\(reader.remaining) bytes behind the state")

@@ -2,6 +2,7 @@ import FlotillaWire
 import NIOCore
 
 /// A state machine that restores a snapshot from all of its pieces at once. Its host collects them.
+@_documentation(visibility: internal)
 public protocol WholeSnapshotMachine: StateMachine {
     /// Replaces the state with the one in the pieces. Called instead of `restore(_:)`, on a new machine.
     ///

@@ -181,9 +181,8 @@ final class TestCaller: ClientConnectionOwner {
             last = refusals.removeValue(forKey: number) ?? FlotillaError(.timeout, "member \(asked) does not answer")
             // Lets time pass even if nothing happens, so that the loop ends.
             pass(20_000_000)
-            let isPassing: Set<FlotillaError.Code> = [.notLeader, .noLeader, .transferring, .busy, .overwritten]
             if world.violation != nil { throw failure("go on") }
-            if !isPassing.contains(last.code) { throw last }
+            if !last.isCertainlyNotApplied { throw last }
         }
         throw last
     }

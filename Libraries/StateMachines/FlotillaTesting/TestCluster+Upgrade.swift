@@ -24,13 +24,24 @@ extension TestCluster {
             try catchUp(member)
             try stage.caller.takeSnapshot(on: member)
         }
+        stage.compareStates()
+        try stage.determinism.throwIfMistaken()
     }
 
     /// Restarts each member in turn with other code, and waits until the cluster runs the highest version of that.
     ///
     /// - Returns: the same cluster, for the commands and queries of the new code.
     /// - Throws: `FlotillaError` with `halted` and the member's own error if the new code can't read the log or the snapshot.
+    ///   With `malformed` if it would lose a field of the state, and with `internalError` if it replays the log to another state.
     public func upgrade<Next: StateMachine>(to machine: Next.Type) throws(FlotillaError) -> TestCluster<Next> {
+        let old = stage.compareStates()
+        try stage.determinism.throwIfMistaken()
+        stage.determinism.earlierCode = old?.code.id == ObjectIdentifier(machine) ? nil : old?.code
+        defer {
+            stage.determinism.earlierCode = nil
+            // The test may go back to the old code.
+            stage.determinism.forgetMistake()
+        }
         for member in members {
             stop(member)
             install(machine, on: member)
@@ -40,7 +51,22 @@ extension TestCluster {
         try stage.caller.wait("run version \(Next.versions.upperBound)") {
             stage.world.servers(of: 0).allSatisfy { $0.server.machineVersion == Next.versions.upperBound }
         }
+        if let old { try checkRestore(of: old.state, by: MachineCode(machine, stage.configuration)) }
+        try stage.determinism.throwIfMistaken()
         return TestCluster<Next>(stage)
+    }
+
+    /// Real members may have taken a snapshot at any time, even if the test has not.
+    private func checkRestore(of state: StoredState, by code: MachineCode) throws(FlotillaError) {
+        let lost: [String]
+        do { lost = try code.restore(state).lostFields } catch {
+            throw FlotillaError(.halted, "\(code.name) would halt at a snapshot of the old code: \(error)")
+        }
+        guard !lost.isEmpty else { return }
+        throw FlotillaError(
+            .malformed,
+            "\(code.name) loses \(lost.joined(separator: ", ")) of the old state. Keep the old name, or list it in `droppedFields`"
+        )
     }
 
     /// Waits until a member has applied the leader's log as it is now.

@@ -16,6 +16,9 @@ import NIOCore
 /// The members run the code of real nodes in Flotilla's own simulator. Time is virtual: it passes only during calls, as
 /// much as each call needs, and with `advance(by:)`, which lets timers fire. The same seed gives the same run.
 ///
+/// The cluster compares the replies and states of its members. If they differ, this call or the next throws `internalError`,
+/// whose message names the command and the field.
+///
 /// Not thread-safe: use it only in the test that has made it.
 public final class TestCluster<Machine: StateMachine> {
     /// The result of a command.
@@ -32,6 +35,12 @@ public final class TestCluster<Machine: StateMachine> {
     let stage: TestStage
     private var world: World { stage.world }
     private var caller: TestCaller { stage.caller }
+
+    /// Whether members are compared; `true` by default.
+    public var comparesMembers: Bool {
+        get { stage.determinism.isEnabled }
+        set { stage.determinism.isEnabled = newValue }
+    }
 
     init(_ stage: TestStage) { self.stage = stage }
 
@@ -51,9 +60,8 @@ public final class TestCluster<Machine: StateMachine> {
         var registry = MachineRegistry()
         registry.register(machine, as: TestCaller.machineName)
         // Finds an invalid configuration before the simulation starts.
-        _ = try registry.makeMachine(
-            named: TestCaller.machineName,
-            configuration: MachineConfiguration(cluster: TestCaller.clusterName, settings: settings))
+        let configuration = MachineConfiguration(cluster: TestCaller.clusterName, settings: settings)
+        _ = try registry.makeMachine(named: TestCaller.machineName, configuration: configuration)
         var options = WorldOptions()
         options.nodes = members
         options.clusters = [
@@ -62,7 +70,9 @@ public final class TestCluster<Machine: StateMachine> {
         ]
         options.clients = 0
         options.sessions = WorldOptions.Sessions(leaseMilliseconds: 10_000, retryNanoseconds: 1...1)
-        stage = TestStage(World(Plan(seed: seed, options: options), machines: registry, settings: settings))
+        stage = TestStage(
+            World(Plan(seed: seed, options: options), machines: registry, settings: settings), configuration)
+        for member in self.members { install(machine, on: member) }
         world.begin()
         guard world.awaitStart() else { throw caller.failure("start") }
     }
@@ -114,6 +124,7 @@ public final class TestCluster<Machine: StateMachine> {
     }
 
     private func read<Value: WireCodable>(_ bytes: ByteBuffer) throws(FlotillaError) -> Value {
+        try stage.determinism.throwIfMistaken()
         do { return try Value(wholePiece: bytes) } catch {
             throw FlotillaError(.malformed, "what the machine says can't be read as \(Value.self): \(error)")
         }
@@ -146,6 +157,7 @@ public final class TestCluster<Machine: StateMachine> {
         let (seconds, attoseconds) = duration.components
         let nanoseconds = UInt64(max(0, seconds)) * 1_000_000_000 + UInt64(max(0, attoseconds) / 1_000_000_000)
         try caller.advance(nanoseconds)
+        try stage.determinism.throwIfMistaken()
     }
 
     // MARK: Members
@@ -170,9 +182,7 @@ public final class TestCluster<Machine: StateMachine> {
     /// Gives a member other code of the state machine, as in a rolling upgrade. The member uses it from its next start
     /// on.
     public func install<Other: StateMachine>(_ machine: Other.Type, on member: Int) {
-        var registry = MachineRegistry()
-        registry.register(machine, as: TestCaller.machineName)
-        world.machinesOfNodes[member - 1] = registry
+        stage.install(MachineCode(machine, stage.configuration), on: member)
     }
 
     /// Cuts a member off from all others. It keeps running, and clients still reach it.

@@ -1,3 +1,5 @@
+import FlotillaKernel
+import FlotillaMachine
 import FlotillaSimulation
 import FlotillaWire
 
@@ -7,11 +9,36 @@ final class TestStage {
     let caller: TestCaller
     /// The last serial of each session.
     var serials: [SessionID: UInt64] = [:]
+    let determinism = DeterminismCheck()
+    let configuration: MachineConfiguration
+    /// All code that members have had.
+    private var codes: [ObjectIdentifier: MachineCode] = [:]
 
-    init(_ world: World) {
+    init(_ world: World, _ configuration: MachineConfiguration) {
+        self.configuration = configuration
         self.world = world
         caller = TestCaller(world)
     }
 
     deinit { world.finish() }
+
+    func install(_ code: MachineCode, on member: Int) {
+        codes[code.id] = code
+        world.machinesOfNodes[member - 1] = determinism.registry(of: code, for: member)
+    }
+
+    /// Compares the states of the members that run.
+    ///
+    /// - Returns: the latest one, and the code that has it.
+    @discardableResult
+    func compareStates() -> (state: StoredState, code: MachineCode)? {
+        var latest: (state: StoredState, code: MachineCode)?
+        for (host, server) in world.servers(of: 0).sorted(by: { $0.server.applied < $1.server.applied }) {
+            guard server.failure == nil, server.hasMachine, let machine = (server.machine as? WrappedMachine)?.machine,
+                let code = codes.values.first(where: { $0.state(machine) != nil })
+            else { continue }
+            latest = determinism.compareState(of: host + 1, machine, code, at: server.applied).map { ($0, code) }
+        }
+        return latest
+    }
 }

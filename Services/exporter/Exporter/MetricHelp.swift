@@ -85,6 +85,7 @@ enum MetricHelp {
         "appends_received_total": "Messages with entries that have come from leaders.",
         "entries_received_total": "Entries that have come from leaders.",
         "entries_applied_total": "Entries that were applied.",
+        "unknown_fields_total": "Fields of restored snapshots that the code of their machine does not have.",
         "skipped_commands_total": "Commands in the log that a member could not read, and has skipped.",
         "elections_total": "Elections that were begun.",
         "pre_votes_total": "Elections that were considered.",

@@ -1,6 +1,7 @@
 import FlotillaConsensus
 import FlotillaMachine
 import FlotillaMachines
+import FlotillaStorage
 import FlotillaWire
 import NIOCore
 import Testing
@@ -109,5 +110,19 @@ import Testing
         rig.fleet.settle()
         #expect(rig.client(1).results[number] != nil && rig.client(1).results[numbers[49]] == nil)
         #expect(rig.fleet.run { numbers.allSatisfy { rig.client(1).results[$0] != nil } })
+    }
+
+    @Test(arguments: [false, true]) func `one long command during a snapshot is reported as a copy of the state`(
+        isFrozen: Bool
+    ) throws {
+        let rig = try ScriptedRig(1)
+        let server = try #require(rig.fleet.server("c", on: 1))
+        for nanoseconds in Array(repeating: 1_000, count: 10) + [300_000_000] as [UInt64] {
+            server.storage.isWritingSnapshot = isFrozen && nanoseconds > 1_000
+            _ = try slowDown(rig, nanoseconds: nanoseconds)
+            let number = try submit(1, rig)[0]
+            #expect(rig.fleet.run { rig.client(1).results[number] != nil })
+        }
+        #expect(rig.fleet[1].warnings == (isFrozen ? [.copiedState(server.creation.id, milliseconds: 300)] : []))
     }
 }

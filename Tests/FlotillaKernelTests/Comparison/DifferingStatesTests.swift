@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaMachine
 import FlotillaMachines
 import FlotillaStorage
 import FlotillaWire
@@ -26,7 +27,8 @@ import Testing
                     checksum = piece.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: checksum) }
                 }
                 node.kernel.jobEnded(
-                    StorageOutcome(number: job.number, server: job.server, result: .success(.summedUp(checksum))))
+                    StorageOutcome(
+                        number: job.number, server: job.server, result: .success(.summedUp(checksum, bytes: 0))))
                 count += 1
             }
         }
@@ -69,5 +71,39 @@ import Testing
         #expect(found.map(\.last) == (isSpoilt ? [40] : []) && found.allSatisfy(\.isOfState))
         fleet.run(milliseconds: 100)
         for number in 1...3 { #expect(fleet.server("c", on: number)?.comparison.open.isEmpty ?? false) }
+    }
+
+    @Test(arguments: [false, true], [false, true])
+    func `a cluster with few entries is compared soon, and an idle one no more`(
+        isSpoilt: Bool, goesOn: Bool
+    ) throws {
+        var machines = MachineRegistry()
+        machines.register(KeyValue.self, as: "own")
+        let fleet = try KernelFleet(3, machines: machines)
+        try fleet.start("c", machine: "own", on: [1, 2, 3])
+        fleet.run(milliseconds: 300)
+        let leader = try #require(fleet.leader(of: "c"))
+        let (client, server) = (fleet.client(of: fleet[leader]), try #require(fleet.server("c", on: leader)))
+        if isSpoilt { try fleet.server("c", on: leader % 3 + 1)?.spoil(with: put("another", "value")) }
+        var command = ByteBuffer()
+        put("key", "value").encode(into: &command)
+        for _ in 0..<25 {
+            if goesOn { client.submit([command], to: server.uid) }
+            fleet.run(milliseconds: 1_000)
+        }
+        #expect(try sumUpStates(in: fleet) == 3)
+        #expect(server.counters.differences == (isSpoilt ? 1 : 0))
+        fleet.run(milliseconds: 60_000)
+        #expect(try sumUpStates(in: fleet) == (goesOn ? 3 : 0))
+    }
+
+    @Test(arguments: [(100, 1, 20), (100, 10_240, 80), (1 << 20, 1, 64), (1 << 20, 1_000, 2_000)])
+    func `large states and many clusters are compared less often`(bytes: Int, servers: Int, seconds: Int) {
+        var schedule = ComparisonSchedule()
+        schedule.note(stateBytes: bytes)
+        let due = (0...5_000).filter {
+            schedule.isDue(through: 1, snapshotBytes: 0, servers: servers, at: Instant(nanoseconds: 0) + .seconds($0))
+        }
+        #expect(due == [seconds])
     }
 }

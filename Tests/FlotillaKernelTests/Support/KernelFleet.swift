@@ -46,6 +46,7 @@ final class KernelFleet {
         /// The events of its kernel.
         var events: [KernelEvent] = []
         var healing: [HealingEvent] = []
+        var warnings: [MachineWarning] = []
         /// Why its kernel wants the node to end; `nil` if it doesn't.
         var failure: StorageError?
         /// How many frames with a `HealingMessage` it has sent. These have no `FrameType`.
@@ -205,6 +206,7 @@ final class KernelFleet {
         node.kernel.output = Kernel.Output()
         node.events += output.events
         node.healing += output.healing
+        node.warnings += output.warnings
         if let failure = output.failure { node.failure = failure }
         let wasNoted = take(output.jobs, of: node)
         node.calls += output.calls

@@ -40,7 +40,7 @@ import Testing
                     guard let piece else { throw Broken() }
                     return ByteBuffer(string: piece)
                 })
-            guard case .summedUp(let checksum) = try await run(.sumUp(state), on: disk) else { return nil }
+            guard case .summedUp(let checksum, _) = try await run(.sumUp(state), on: disk) else { return nil }
             return checksum
         }
         let whole = try #require(try await checksum(["one two"], sessions: ["a"]))

@@ -35,6 +35,11 @@ struct ApplyPace {
         return untimed > 0
     }
 
+    /// Whether a call has taken long, and far longer than the one before.
+    func isStall(entries: Int, nanoseconds: UInt64) -> Bool {
+        nanoseconds >= max(20 * Self.turnNanoseconds, 20 * UInt64(entries) * UInt64(entryNanoseconds))
+    }
+
     /// Notes how long a call of the machine has taken.
     ///
     /// - Parameter isProven: whether the machine is one that ships. Any other may become slow at any time, so its calls

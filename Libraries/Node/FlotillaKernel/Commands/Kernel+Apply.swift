@@ -90,7 +90,8 @@ extension Kernel {
     ) -> UInt64 {
         var next = first
         var run = readEntries(of: server, from: &next, through: last)
-        if first == last, server.pace.skipsTiming() {
+        let mayCopy = server.mayTrap && (server.storage.isWritingSnapshot || server.comparison.isSumming)
+        if first == last, !mayCopy, server.pace.skipsTiming() {
             apply(run)
             return UInt64(server.pace.entryNanoseconds)
         }
@@ -102,6 +103,9 @@ extension Kernel {
             let before = server.applied
             apply(run.readEntries(atMost: min(server.pace.entriesPerCall, longestRun)))
             let taken = stopwatch() - began - spent
+            if mayCopy, server.pace.isStall(entries: server.applied - before, nanoseconds: taken) {
+                output.warnings.append(.copiedState(server.creation.id, milliseconds: taken / 1_000_000))
+            }
             server.pace.note(entries: server.applied - before, nanoseconds: taken, isProven: !server.mayTrap)
             spent += taken
         }

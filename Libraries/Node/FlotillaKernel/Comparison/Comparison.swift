@@ -9,8 +9,11 @@ struct Comparison {
     var nextState = LogIndex.zero
     /// The entry after which this member last froze its state to compare it.
     var lastState = LogIndex.zero
+    /// Whether a background job has that state.
+    var isSumming = false
     /// The ranges and states that some member has sent a checksum of; the oldest first.
     private(set) var open: [ComparedRange] = []
+    var schedule = ComparisonSchedule()
 
     /// The most open ranges, and also the most open states. A member that lags further behind is compared again once it
     /// has caught up.
@@ -27,7 +30,9 @@ struct Comparison {
     ///
     /// - Returns: the position in `open`; `nil` if the checksum is not comparable with the other members'.
     mutating func note(_ digest: MemberDigest, of member: ServerUID, at now: Instant) -> Int? {
-        let known = open.firstIndex { $0.subject == digest.subject && $0.last == digest.last }
+        let known = open.firstIndex {
+            $0.subject == digest.subject && $0.first == digest.first && $0.last == digest.last
+        }
         if known == nil { open.append(ComparedRange(digest, since: now)) }
         let position = known ?? open.count - 1
         return open[position].note(digest, of: member) ? position : nil
@@ -71,6 +76,9 @@ struct ReplyChecksum {
         self.checksum = checksum
     }
 
+    /// Whether it ends with an entry inside a range.
+    func isOpen(after index: LogIndex) -> Bool { next == index.next }
+
     /// Called at the end of a range.
     mutating func end() { next = .zero }
 }
@@ -96,7 +104,7 @@ struct ComparedRange {
 
     /// - Returns: `false` if the checksum is of other entries, or of another version of the machine.
     fileprivate mutating func note(_ digest: MemberDigest, of member: ServerUID) -> Bool {
-        guard digest.first == first, digest.term == term, digest.version == version else { return false }
+        guard digest.term == term, digest.version == version else { return false }
         if !has(member) { results.append((member, digest.checksum)) }
         return true
     }

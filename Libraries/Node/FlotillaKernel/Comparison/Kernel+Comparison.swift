@@ -7,6 +7,8 @@ import NIOCore
 /// Members that apply the same entries must have the same replies and states. A state machine that is not deterministic
 /// breaks that, and so does corrupted memory. To notice it, members send each other a checksum of their replies to each
 /// range of the log, and from time to time one of their states.
+///
+/// A quiet cluster may take months to fill a range. So the members of an application's machine also compare soon after any change.
 extension Kernel {
     /// How long to wait for the other members' checksums after the first one. A large state takes a while.
     private static let patience = (replies: Duration.seconds(10), state: Duration.seconds(600))
@@ -43,7 +45,7 @@ extension Kernel {
     /// one after which states are compared.
     func compare(_ server: HostedServer) {
         let last = server.applied
-        if last == server.comparison.nextState { checksumState(of: server) }
+        compareIfNamed(server)
         let length = UInt64(rangeLength)
         guard last.rawValue % length == 0 else { return }
         let replies = server.comparison.replies
@@ -71,13 +73,17 @@ extension Kernel {
 
     /// Sends a checksum to the other members, and compares it with theirs.
     private func share(_ digest: MemberDigest, of server: HostedServer) {
+        sendToMembers(digest, of: server)
+        note(digest, of: server.uid, for: server)
+    }
+
+    private func sendToMembers(_ digest: MemberDigest, of server: HostedServer) {
         for member in server.members {
             guard let peer = member.peer, isComparable(peer) else { continue }
             var digest = digest
             digest.address.target = member.uid
             send(.memberDigest(digest), to: peer)
         }
-        note(digest, of: server.uid, for: server)
     }
 
     /// Whether a node is up and runs the same program.
@@ -105,17 +111,55 @@ extension Kernel {
             && (snapshots.newestBytes == 0 || snapshots.newestIndex > last)
     }
 
+    /// Has a leader name the last entry of its log for a comparison, if one is due. No member can have applied more.
+    func compareByTime(_ server: HostedServer) {
+        guard server.mayTrap, server.core.role == .leader, server.applied > .zero, isCompared(server),
+            server.members.contains(where: { $0.peer.map(isComparable) ?? false })
+        else { return }
+        let bytes = server.machine.hasComparableSnapshots ? Int(clamping: server.storage.snapshots.newestBytes) : 0
+        let last = server.core.lastIndex
+        guard
+            server.comparison.schedule.isDue(
+                through: last, snapshotBytes: bytes, servers: servers.runningCount, at: now)
+        else { return }
+        server.comparison.nextState = last
+        var announcement = digest(.replies, from: server.applied, nextState: last, of: server)
+        announcement.term = .zero
+        sendToMembers(announcement, of: server)
+        compareIfNamed(server)
+    }
+
+    /// Shares the checksums of the state and of the unfinished range, if the leader has named the last applied entry.
+    @inline(__always)
+    private func compareIfNamed(_ server: HostedServer) {
+        if server.applied == server.comparison.nextState { compareAtNamedEntry(server) }
+    }
+
+    private func compareAtNamedEntry(_ server: HostedServer) {
+        guard server.applied != server.comparison.lastState, server.hasMachine, !server.isStopped,
+            server.failure == nil,
+            isCompared(server)
+        else { return }
+        server.comparison.lastState = server.applied
+        checksumState(of: server)
+        let replies = server.comparison.replies
+        guard replies.isOpen(after: server.applied), server.applied.rawValue % UInt64(rangeLength) != 0 else { return }
+        share(digest(.replies, from: replies.first, checksum: replies.checksum, of: server), of: server)
+    }
+
     /// Freezes the state, as for a snapshot, and starts a background job that computes its checksum.
     private func checksumState(of server: HostedServer) {
-        server.comparison.lastState = server.applied
         guard server.machine.hasComparableSnapshots, let frozen = server.machine.freeze() else { return }
         let sessions = server.machine.sessions
         let state = FrozenState(sessions: { sessions.encodedPieces() }, pieces: frozen.next)
+        server.comparison.isSumming = true
         start(.sumUp(state), of: server.uid, .sumUp(digest(.state, from: server.applied, of: server)))
     }
 
     /// Called when that job has ended.
-    func shareStateChecksum(_ digest: MemberDigest, _ checksum: UInt32, of server: HostedServer) {
+    func shareStateChecksum(_ digest: MemberDigest, _ checksum: UInt32, bytes: Int, of server: HostedServer) {
+        server.comparison.isSumming = false
+        server.comparison.schedule.note(stateBytes: bytes)
         guard server.failure == nil, !server.isStopped else { return }
         var digest = digest
         digest.checksum = checksum
@@ -130,10 +174,11 @@ extension Kernel {
             server.creation.clusterID == address.cluster,
             server.failure == nil, server.core.configuration.member(address.sender)?.nodeID == peer.id
         else { return }
-        if let next = digest.nextState, next > server.applied, server.core.leader == address.sender {
+        if let next = digest.nextState, next >= server.applied, server.core.leader == address.sender {
             server.comparison.nextState = next
+            compareIfNamed(server)
         }
-        note(digest, of: address.sender, for: server)
+        if digest.term > .zero { note(digest, of: address.sender, for: server) }
     }
 
     private func note(_ digest: MemberDigest, of member: ServerUID, for server: HostedServer) {

@@ -61,11 +61,11 @@ extension Kernel {
             var (rest, timer, bytes) = (queries, timer, 0)
             while let query = rest.next()?.query {
                 var answer = SpareAnswer(evaluation: .answered)
-                do {
+                do throws(WireError) {
                     let pending = try machine.answer(query, at: context, into: &answer.bytes)
                     if let pending { answer.evaluation = .needs(pending) }
                 } catch {
-                    answer.evaluation = .unreadable
+                    answer.evaluation = .failed(error)
                 }
                 answers.append(answer)
                 bytes += answer.bytes.readableBytes
@@ -73,7 +73,7 @@ extension Kernel {
             }
         }
         if !hasSurvived {
-            answers.append(SpareAnswer(evaluation: .trapped))
+            answers.append(SpareAnswer(evaluation: .failed(nil)))
             output.events.append(.trapCaught(server.creation.id))
         }
         return answers[...]
@@ -82,7 +82,7 @@ extension Kernel {
     func trapped(_ server: HostedServer, on what: String) -> FlotillaError {
         FlotillaError(
             .malformed,
-            "the machine of \(server.creation.id) traps on this \(what); the standard error of node \(identity.name) may say why"
+            "the machine of \(server.creation.id) traps on this \(what); the log of node \(identity.name) says why"
         )
     }
 }

@@ -61,8 +61,7 @@ extension Kernel {
         }
         if ticket.mayPark, park(ticket, in: server) { return _ = queries.next() }
         let context = queryContext(of: server)
-        var unreadable: [UInt64] = []
-        var trapping: [UInt64] = []
+        var refused: [(error: FlotillaError, correlations: [UInt64])] = []
         var waiting: [WaitingEntryRead] = []
         var timer = StepTimer(began: began)
         var spare = spareAnswers(to: queries, at: context, of: server, timer)
@@ -72,8 +71,10 @@ extension Kernel {
                 ?? evaluate(query, correlation, at: context, in: server, for: link)
             switch evaluation {
             case .answered: break
-            case .unreadable: unreadable.append(correlation)
-            case .trapped: trapping.append(correlation)
+            case .failed(let reason):
+                let error = refusalOfQuery(by: server, because: reason)
+                if refused.last?.error != error { refused.append((error, [])) }
+                refused[refused.count - 1].correlations.append(correlation)
             case .needs(let pending):
                 let asked = WaitingEntryRead.Query(
                     link: link.id, correlation: correlation, query: query, context: context)
@@ -83,8 +84,7 @@ extension Kernel {
             if queries.isEmpty || link.isChoked || spare?.isEmpty ?? timer.isOver(by: stopwatch) { break }
         }
         markDirty(link)
-        if !unreadable.isEmpty { reject(unreadable, server: server.uid, unreadableQuery(server), on: link) }
-        if !trapping.isEmpty { reject(trapping, server: server.uid, trapped(server, on: "query"), on: link) }
+        for (error, correlations) in refused { reject(correlations, server: server.uid, error, on: link) }
         fetchEntries(for: waiting, of: server)
     }
 
@@ -99,8 +99,13 @@ extension Kernel {
         return .answered
     }
 
-    func unreadableQuery(_ server: HostedServer) -> FlotillaError {
-        FlotillaError(.malformed, "the machine of \(server.creation.id) can't read this query")
+    func refusalOfQuery(by server: HostedServer, because reason: WireError?) -> FlotillaError {
+        guard let reason else { return trapped(server, on: "query") }
+        let machine = "the machine of \(server.creation.id)"
+        let text = String(decoding: reason.message.utf8.prefix(512), as: UTF8.self)
+        return reason.code == .thrown
+            ? FlotillaError(.refused, "\(machine) refuses this query: \(text)")
+            : FlotillaError(.malformed, "\(machine) can't read this query: \(text)")
     }
 
     func queryContext(of server: HostedServer) -> QueryContext {
@@ -110,10 +115,8 @@ extension Kernel {
     /// What has come of evaluating a query.
     enum Evaluation {
         case answered
-        /// The machine can't read the query.
-        case unreadable
-        /// The machine has trapped on the spare thread.
-        case trapped
+        /// The machine can't read the query, or has thrown; `nil` if it has trapped on the spare thread.
+        case failed(WireError?)
         case needs(PendingRead)
     }
 
@@ -123,10 +126,10 @@ extension Kernel {
     ) -> Evaluation {
         var outcome = Evaluation.answered
         writeAnswer(correlation, at: context, from: server, to: link) { buffer in
-            do {
+            do throws(WireError) {
                 guard let pending = try server.machine.answer(query, at: context, into: &buffer) else { return true }
                 outcome = .needs(pending)
-            } catch { outcome = .unreadable }
+            } catch { outcome = .failed(error) }
             return false
         }
         return outcome

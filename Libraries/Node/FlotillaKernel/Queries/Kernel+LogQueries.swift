@@ -70,7 +70,8 @@ extension Kernel {
         again.context = queryContext(of: server)
         switch evaluate(query.query, query.correlation, at: again.context, in: server, for: link) {
         case .answered: break
-        case .unreadable, .trapped: reject([query.correlation], server: server.uid, unreadableQuery(server), on: link)
+        case .failed(let reason):
+            reject([query.correlation], server: server.uid, refusalOfQuery(by: server, because: reason), on: link)
         case .needs(let pending):
             let read = WaitingEntryRead(reader: .query(again), pending: pending)
             if !finishFromMemory(read, of: server) { fetchEntries(for: [read], of: server) }

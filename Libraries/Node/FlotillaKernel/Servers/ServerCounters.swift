@@ -38,6 +38,7 @@ package struct ServerCounters {
     package var droppedSessionEvents: UInt64 = 0
     var auxCommands: UInt64 = 0
     package var differences: UInt64 = 0
+    var lostFields: UInt64 = 0
 
     var values: [NamedValue] {
         [
@@ -73,6 +74,7 @@ package struct ServerCounters {
             NamedValue("reclaims_total", reclaims),
             NamedValue("log_readers_given_up_total", readersGivenUp),
             NamedValue("appends_held_back_total", appendsHeldBack),
+            NamedValue("unknown_fields_total", lostFields),
         ]
     }
 }

@@ -61,6 +61,10 @@ extension Kernel {
             return haltWithoutMachine(
                 server, file, metadata, because: MachineFailure(index: next, needs: version, of: machine.versions))
         }
+        if case let fields = machine.lostFields, !fields.isEmpty {
+            server.counters.lostFields += UInt64(fields.count)
+            output.warnings.append(.lostFields(server.creation.id, fields))
+        }
         if let metadata {
             install(machine, file, metadata, for: server)
         } else {
@@ -101,9 +105,10 @@ extension Kernel {
 }
 
 extension MachineRestorer {
-    /// Takes the next piece of a snapshot's file.
-    fileprivate func take(_ piece: SnapshotPiece, within claim: RestoreRoom.Claim?) throws(WireError) {
+    /// Takes the next piece of a snapshot's file, or `nil` at its end.
+    fileprivate func take(_ piece: SnapshotPiece?, within claim: RestoreRoom.Claim?) throws(WireError) {
         switch piece {
+        case nil: try complete()
         case .live: break
         case .session(let bytes): try restoreSessions(bytes)
         case .state(let bytes):

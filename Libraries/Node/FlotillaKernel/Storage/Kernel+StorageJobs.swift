@@ -92,7 +92,8 @@ extension Kernel {
         case (.lookUp(let reads, let wanted), .lookedUp(let entries)):
             lookedUp(entries, of: wanted, for: reads, of: server)
         case (.snapshot, .snapshot(let file)): snapshotWritten(file, for: server)
-        case (.sumUp(let digest), .summedUp(let checksum)): shareStateChecksum(digest, checksum, of: server)
+        case (.sumUp(let digest), .summedUp(let checksum, let bytes)):
+            shareStateChecksum(digest, checksum, bytes: bytes, of: server)
         case (.restore(let restorer, let file, let metadata, let claim), .restored(let version)):
             claim?.release()
             guard server.storage.restoring == file else { break }
@@ -190,7 +191,8 @@ extension Kernel {
             if isOutOfSpace { retryCompactions(at: now + .seconds(1)) }
             if error.code == .fileSystem, !isOutOfSpace { endNode(because: error) }
         // The next snapshot finds out that the machine can't be written.
-        case .removal, .approvals, .roster, .directoryMark, .sumUp: break
+        case .sumUp: server.comparison.isSumming = false
+        case .removal, .approvals, .roster, .directoryMark: break
         case .chore:
             if error.code == .fileSystem, !isOutOfSpace { endNode(because: error) }
         }

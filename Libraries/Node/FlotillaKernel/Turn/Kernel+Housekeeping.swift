@@ -88,6 +88,7 @@ extension Kernel {
             guard let server = servers[slot: slot] else { continue }
             checkSessions(of: server)
             tickMachine(of: server)
+            compareByTime(server)
             forgetLateReplies(of: server)
             repeatPostponedReads(of: server)
             if !nodesToRebuild.isEmpty { rebuildMembers(of: server) }

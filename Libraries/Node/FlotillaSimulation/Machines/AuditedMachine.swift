@@ -4,8 +4,7 @@ import NIOCore
 
 /// Wraps a state machine. After each entry, it compares a hash of all entries and replies so far (the chain) with that
 /// of the other members at the same entry.
-final class AuditedMachine: HostedMachine {
-    private let machine: HostedMachine
+final class AuditedMachine: WrappedMachine {
     private let cluster: String
     private let ledger: ApplyLedger
     private let owner: Int
@@ -21,11 +20,11 @@ final class AuditedMachine: HostedMachine {
         _ machine: HostedMachine, versions: ClosedRange<MachineVersion> = 0...0, cluster: String, owner: Int,
         ledger: ApplyLedger
     ) {
-        self.machine = machine
         runnable = versions
         self.cluster = cluster
         self.owner = owner
         self.ledger = ledger
+        super.init(wrapping: machine)
     }
 
     override func apply(
@@ -125,12 +124,6 @@ final class AuditedMachine: HostedMachine {
         chain ^= chain >> 31
     }
 
-    override func recognizes(_ command: UnsafeRawBufferPointer) -> Bool { machine.recognizes(command) }
-
-    override func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
-        try machine.check(command, at: version)
-    }
-
     override func answer(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
     ) throws(WireError) -> PendingRead? {
@@ -138,27 +131,7 @@ final class AuditedMachine: HostedMachine {
         return try machine.answer(query, at: context, into: &buffer)
     }
 
-    override func queryToRepeat(for query: ByteBuffer) -> ByteBuffer? { machine.queryToRepeat(for: query) }
-
-    // MARK: Events outside the log
-
-    override func entered(_ role: MachineRole, effects: inout Effects) { machine.entered(role, effects: &effects) }
-
-    override func tick(at time: LeaderTime, effects: inout Effects) { machine.tick(at: time, effects: &effects) }
-
-    override func installed(at index: LogIndex, replacing old: HostedMachine, effects: inout Effects) {
-        machine.installed(at: index, replacing: (old as? AuditedMachine)?.machine ?? old, effects: &effects)
-    }
-
-    override func tellAux(
-        _ event: RawAuxEvent, at context: AuxContext, effects: inout Effects
-    ) throws(WireError) -> ByteBuffer? { try machine.tellAux(event, at: context, effects: &effects) }
-
-    override var hasAux: Bool { machine.hasAux }
-
     override var versions: ClosedRange<MachineVersion> { runnable }
-
-    override var hasComparableSnapshots: Bool { machine.hasComparableSnapshots }
 
     // MARK: Snapshots
 
@@ -193,20 +166,4 @@ final class AuditedMachine: HostedMachine {
         try machine.finishRestore()
         ledger.restored(cluster, last, chain: chain, by: owner)
     }
-
-    override var sessions: SessionTable { machine.sessions }
-
-    override func restoreSessions(_ piece: ByteBuffer) throws(WireError) { try machine.restoreSessions(piece) }
-
-    override var overview: [NamedValue] { machine.overview }
-
-    override var estimatedLiveBytes: Int? { machine.estimatedLiveBytes }
-    override var estimatedMemoryBytes: Int? { machine.estimatedMemoryBytes }
-    override var historyBytes: Int { machine.historyBytes }
-
-    override func mayGrow(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
-        machine.mayGrow(command, at: version)
-    }
-
-    override func dropHistory(effects: inout Effects) { machine.dropHistory(effects: &effects) }
 }

@@ -2,7 +2,7 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// The watches of one client, on the SDK's own hub. Each keeps a table, and checks every change against it.
+/// The watches of one client, on the SDK's own dispatcher. Each keeps a table, and checks every change against it.
 final class TreeWatchers {
     private struct Watch {
         let range: Tree.KeyRange
@@ -13,7 +13,7 @@ final class TreeWatchers {
     }
 
     private let caller: TreeCaller
-    private var hub: WatchHub
+    private var dispatcher: ChangeDispatcher
     private var pace = WatchPace()
     private var watches: [Int: Watch] = [:]
     private var wanted = 0
@@ -22,7 +22,7 @@ final class TreeWatchers {
 
     init(_ caller: TreeCaller) {
         self.caller = caller
-        hub = WatchHub(
+        dispatcher = ChangeDispatcher(
             after: 1, bufferLimit: caller.random.pick([0, 2_000, 1 << 20]), pageLimit: caller.random.pick([0, 1, 3]))
         poll()
     }
@@ -44,7 +44,7 @@ final class TreeWatchers {
         caller.ask(.page(Tree.Read(range))) { [self] reply, _ in
             guard let reply, let items = reply.items else { return list(range) }
             let start = Tree.Position(revision: reply.revision + 1)
-            let number = hub.add([range], from: start, wantsProgress: caller.random.chance(perMille: 500))
+            let number = dispatcher.add([range], from: start, wantsProgress: caller.random.chance(perMille: 500))
             watches[number] = Watch(range: range, table: Dictionary(items.map { ($0.key, $0) }) { $1 }, floor: start)
             read(number)
         }
@@ -53,13 +53,13 @@ final class TreeWatchers {
     private func poll() {
         let step = pace.step
         let pause = Int(step.pause / .milliseconds(1))
-        guard let request = hub.request(mayWait: true) else { return caller.later(milliseconds: 20...20, poll) }
+        guard let request = dispatcher.request(mayWait: true) else { return caller.later(milliseconds: 20...20, poll) }
         caller.later(milliseconds: pause...pause) { [self] in
             caller.ask(.changes(request), step.consistency, after: step.after) { [self] reply, index in
                 defer { poll() }
                 guard let reply else { return pace.failed() }
                 answers += 1
-                let result = hub.receive(reply)
+                let result = dispatcher.receive(reply)
                 pace.answered(
                     at: index, hasNews: result.hasNews, hasMore: result.hasMore, now: .nanoseconds(caller.now))
                 for number in result.woken where watches[number]?.isWaiting == true { read(number) }
@@ -71,14 +71,14 @@ final class TreeWatchers {
         watches[number]?.isWaiting = false
         let isSlow = caller.isWriting && caller.random.chance(perMille: 20)
         caller.later(milliseconds: 0...(isSlow ? 9_000 : 5)) { [self] in
-            switch hub.next(for: number) {
+            switch dispatcher.next(for: number) {
             case .wait: watches[number]?.isWaiting = true
             case .page(let page): take(page, for: number)
             case .fetch(let request):
                 caller.ask(.changes(request)) { [self] reply, _ in
                     guard let reply else { return read(number) }
                     guard case .changes(let page) = reply.outcome else { return listAgain(number) }
-                    hub.move(number, to: page.next)
+                    dispatcher.move(number, to: page.next)
                     take(page, for: number)
                 }
             }
@@ -87,7 +87,7 @@ final class TreeWatchers {
 
     private func listAgain(_ number: Int) {
         caller.world.report.count("compacted watches")
-        hub.remove(number)
+        dispatcher.remove(number)
         if let watch = watches.removeValue(forKey: number) { list(watch.range) }
     }
 

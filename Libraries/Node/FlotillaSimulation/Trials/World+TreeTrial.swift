@@ -43,12 +43,12 @@ extension World {
         return end(request.cluster, trialClient) && isGone(request.cluster)
     }
 
-    /// A hub waits at a member while nothing happens.
+    /// A dispatcher waits at a member while nothing happens.
     private func checkQuiet(_ client: TreeWatchers) {
         let before = client.answers
         wait(3_000_000_000)
         if client.answers > before + 20 {
-            fail(.watch, "a quiet hub has had \(client.answers - before) answers in 3 s")
+            fail(.watch, "a quiet dispatcher has had \(client.answers - before) answers in 3 s")
         }
     }
 

@@ -33,8 +33,8 @@ package struct StorageJob: Sendable {
         case sumUp(FrozenState)
         /// Promotes a checkpoint to a snapshot.
         case promote(SnapshotFile)
-        /// Restores a state machine: calls `take` with each piece of a snapshot.
-        case restore(SnapshotFile, take: @Sendable (SnapshotPiece) throws -> Void)
+        /// Restores a state machine: calls `take` with each piece of a snapshot, and then with `nil`.
+        case restore(SnapshotFile, take: @Sendable (SnapshotPiece?) throws -> Void)
         /// Finds the segments that are not needed any more because of a snapshot, and rewrites those with few live
         /// entries.
         case compact(CompactionOrder)
@@ -234,8 +234,8 @@ package struct StorageOutcome: Sendable {
         /// The entries, one for each index; `nil` for one that does not exist.
         case lookedUp([ByteBuffer?])
         case snapshot(SnapshotFile)
-        /// The checksum of a state.
-        case summedUp(UInt32)
+        /// The checksum of a state, and its length.
+        case summedUp(UInt32, bytes: Int)
         /// The version of the state machine in the snapshot.
         case restored(MachineVersion)
         case compacted(CompactionOutcome)

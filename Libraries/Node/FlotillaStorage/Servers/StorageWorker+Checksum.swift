@@ -6,20 +6,22 @@ import NIOCore
 extension StorageWorker {
     /// The checksum of a state as it would be in a snapshot. It does not depend on how the state is divided into
     /// pieces.
-    func checksum(of state: FrozenState, _ uid: ServerUID) async throws(StorageError) -> UInt32 {
+    func checksum(of state: FrozenState, _ uid: ServerUID) async throws(StorageError) -> (UInt32, bytes: Int) {
         var began = flotilla_monotonic_nanoseconds()
         var checksum: UInt32 = 0
+        var bytes = 0
         for piece in state.sessions() {
             checksum = piece.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: checksum) }
         }
         do {
             while let piece = try state.pieces() {
                 checksum = piece.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: checksum) }
+                bytes += piece.readableBytes
                 await files.throttle(since: &began)
             }
         } catch {
             throw StorageError(.machine, "the machine of \(uid) can't be written down: \(error)")
         }
-        return checksum
+        return (checksum, bytes)
     }
 }

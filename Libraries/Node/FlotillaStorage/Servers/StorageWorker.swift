@@ -66,7 +66,9 @@ package final class StorageWorker: Sendable {
         case .lookUp(let wanted, let maxBytes, let least):
             return .lookedUp(try await lookUp(wanted, maxBytes: maxBytes, atLeast: least))
         case .snapshot(let order): return .snapshot(try await write(order, of: uid))
-        case .sumUp(let state): return .summedUp(try await checksum(of: state, uid))
+        case .sumUp(let state):
+            let (checksum, bytes) = try await checksum(of: state, uid)
+            return .summedUp(checksum, bytes: bytes)
         case .promote(let checkpoint): return .snapshot(try await checkpoint.durablyPromote(files))
         case .restore(let file, let take):
             return .restored(try await restore(file, take))
@@ -219,15 +221,14 @@ package final class StorageWorker: Sendable {
     }
 
     private func restore(
-        _ file: SnapshotFile, _ take: @Sendable (SnapshotPiece) throws -> Void
+        _ file: SnapshotFile, _ take: @Sendable (SnapshotPiece?) throws -> Void
     ) async throws(StorageError) -> MachineVersion {
         try await SnapshotReader.with(file, files: files) { (reader) async throws(StorageError) in
-            while let piece = try await reader.nextPiece() {
-                do { try take(piece) } catch {
-                    throw StorageError(.machine, "the machine refuses what is in \(file.path): \(error)")
-                }
+            while true {
+                let piece = try await reader.nextPiece()
+                do { try take(piece) } catch { throw StorageError(.machine, "the machine refuses it: \(error)") }
+                if piece == nil { return reader.metadata.machineVersion }
             }
-            return reader.metadata.machineVersion
         }
     }
 

@@ -4,6 +4,7 @@ import NIOCore
 ///
 /// A backup uses `watch`, `readSnapshot` and `readLog`. A restore makes the first server of a new cluster with
 /// `restoreServer`, and fills it with `restorePart` and `restoreEntries`.
+@_documentation(visibility: internal)
 public enum ArchiveRequest: Equatable, Sendable {
     /// Which snapshots have the servers of this node taken since the announcement with a number? Answered by
     /// `announced` as soon as there is one, or without any when `timeoutMilliseconds` have passed.

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// The answer of a node to an `ArchiveRequest`.
+@_documentation(visibility: internal)
 public enum ArchiveResponse: Equatable, Sendable {
     case announced(SnapshotAnnouncements)
     case snapshot(SnapshotRead)
@@ -43,6 +44,7 @@ public enum ArchiveResponse: Equatable, Sendable {
 }
 
 /// The snapshots that the servers of a node have taken.
+@_documentation(visibility: internal)
 public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
     public struct Snapshot: Equatable, Sendable {
         public var cluster: ClusterName
@@ -95,6 +97,7 @@ public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
 }
 
 /// A chunk of a snapshot.
+@_documentation(visibility: internal)
 public struct SnapshotRead: Equatable, Sendable, WireCodable {
     /// The snapshot; index and term are 0 if the server has none.
     public var name: SnapshotName
@@ -130,6 +133,7 @@ public struct SnapshotRead: Equatable, Sendable, WireCodable {
 }
 
 /// Committed entries of a server's log.
+@_documentation(visibility: internal)
 public struct LogRead: Equatable, Sendable, WireCodable {
     /// The first entry that the server has. If it is above the requested index, the requested entry is gone.
     public var first: LogIndex

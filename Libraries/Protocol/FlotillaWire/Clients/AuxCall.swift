@@ -1,5 +1,6 @@
 /// How a client calls the auxiliary part of a member's state machine (Ra's aux machine), which each member has for
 /// itself.
+@_documentation(visibility: internal)
 public enum AuxCall: UInt8, Sendable, CaseIterable {
     /// Sends a command without waiting for a reply.
     case tell = 0

@@ -4,6 +4,7 @@ import NIOCore
 /// the answer that is named here, or `error`.
 ///
 /// Requests for the leader name the leader's server. Any other server answers them with `notLeader`.
+@_documentation(visibility: internal)
 public enum ClientRequest: Equatable, Sendable {
     /// Where are the members of a cluster, and which one leads? Answered by `located`. With `waits`, the node answers
     /// once it knows a leader, or with `noLeader` when `timeoutMilliseconds` have passed.

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// The answer of a node to a `ClientRequest`.
+@_documentation(visibility: internal)
 public enum ClientResponse: Equatable, Sendable {
     case located(Located)
     case clusterStarted(ClusterStarted)

@@ -20,6 +20,7 @@ public enum CommandPriority: UInt32, Sendable, CaseIterable {
 /// which is a `CommandPrefix` and the command of the state machine. The client computes the checksum. The leader
 /// verifies it once and copies it into the entry's header, so it protects the command all the way from the client to
 /// every disk.
+@_documentation(visibility: internal)
 public enum CommandBatch {
     public static let headByteCount = 24
     /// The length of the fields before each body.

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// Which server answers a command, and when. Nodes serve `none`, `leader` and `afterAppend`.
+@_documentation(visibility: internal)
 public enum ReplyMode: UInt8, Sendable, CaseIterable {
     /// No server.
     case none = 0
@@ -18,6 +19,7 @@ public enum ReplyMode: UInt8, Sendable, CaseIterable {
 ///
 /// Byte 0 is the reply mode. Byte 1 says which optional parts follow. Bit 0: session, serial and lowest open serial,
 /// three 64-bit numbers. Bit 1: the origin, a 64-bit client number and a 64-bit correlation. Bytes 2 and 3 are zero.
+@_documentation(visibility: internal)
 public struct CommandPrefix: Equatable, Sendable {
     /// The length of a prefix without optional parts.
     public static let shortByteCount = 4

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// What a node knows about where a cluster is.
+@_documentation(visibility: internal)
 public struct Located: Equatable, Sendable, WireCodable {
     /// Another cluster with the same name.
     public struct Namesake: Equatable, Sendable {

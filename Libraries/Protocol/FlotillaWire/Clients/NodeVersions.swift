@@ -1,6 +1,7 @@
 import NIOCore
 
 /// Which versions of state machines a node can run, and which are approved.
+@_documentation(visibility: internal)
 public struct NodeVersions: Equatable, Sendable {
     public struct Machine: Equatable, Sendable {
         /// The name of the state machine, as registered at the nodes.

@@ -29,6 +29,7 @@ public struct AppliedEntry: Equatable, Sendable {
 ///
 /// If the highest bit of the length is set, 8 bytes index and 8 bytes term stand before the query: the server must
 /// apply that entry first.
+@_documentation(visibility: internal)
 public enum QueryBatch {
     /// The length of the head: UID, consistency, reserved bytes, count.
     public static let headByteCount = 24

@@ -5,6 +5,7 @@ import NIOCore
 /// machine.
 ///
 /// The index is that of the command. For a query it is that of the last command which the queried state includes.
+@_documentation(visibility: internal)
 public enum ResultBatch {
     /// The length of the head: UID, term, count, reserved bytes.
     public static let headByteCount = 32
@@ -92,6 +93,7 @@ public enum ResultBatch {
 
 /// The body of a `rejections` frame: one error for several commands or queries. `FlotillaError.Code` tells whether a
 /// command with this error may have been applied.
+@_documentation(visibility: internal)
 public struct Rejections: Equatable, Sendable, WireCodable {
     /// The server that was asked.
     public var server: ServerUID

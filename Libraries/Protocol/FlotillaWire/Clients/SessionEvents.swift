@@ -12,6 +12,7 @@ public struct MessageMark: OptionSet, Sendable, Hashable {
 
 /// The body of a `sessionEvents` frame: what a server sends to a client session unasked. A server sends each event at
 /// most once.
+@_documentation(visibility: internal)
 public struct SessionEvents: Equatable, Sendable, WireCodable {
     public enum Event: Equatable, Sendable {
         /// A message of the state machine.

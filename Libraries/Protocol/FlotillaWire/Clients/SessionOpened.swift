@@ -1,6 +1,7 @@
 import NIOCore
 
 /// A new client session.
+@_documentation(visibility: internal)
 public struct SessionOpened: Equatable, Sendable, WireCodable {
     /// Its number in the cluster.
     public var id: UInt64

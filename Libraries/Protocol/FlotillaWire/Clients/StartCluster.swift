@@ -74,6 +74,7 @@ extension ClientRequest.StartCluster: WireCodable {
 }
 
 /// The result of a request to start a cluster.
+@_documentation(visibility: internal)
 public struct ClusterStarted: Equatable, Sendable, WireCodable {
     public var cluster: ClusterID
     public var leader: ServerID

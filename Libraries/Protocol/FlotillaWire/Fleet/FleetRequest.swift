@@ -1,6 +1,7 @@
 import NIOCore
 
 /// A request about names and nodes of the whole fleet. Nodes before release 0.3 answer each with `unsupported`.
+@_documentation(visibility: internal)
 public enum FleetRequest: Equatable, Sendable {
     /// Has the node ask all nodes who holds a name. Answered by `search` at the first server of an established cluster.
     /// If there is none, the answer proposes `size` nodes for a new cluster.

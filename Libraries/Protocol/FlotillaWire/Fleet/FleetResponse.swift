@@ -1,6 +1,7 @@
 import NIOCore
 
 /// The answer of a node to a `FleetRequest`.
+@_documentation(visibility: internal)
 public enum FleetResponse: Equatable, Sendable {
     case search(ClusterSearch)
     case servers(ServerPage)
@@ -35,6 +36,7 @@ public enum FleetResponse: Equatable, Sendable {
 }
 
 /// What a node has found out about the name of a cluster.
+@_documentation(visibility: internal)
 public struct ClusterSearch: Equatable, Sendable, WireCodable {
     /// A server that holds the name; `nil` if no node that has answered has one.
     public var holder: ServerSummary?
@@ -92,6 +94,7 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
 }
 
 /// Servers of a node.
+@_documentation(visibility: internal)
 public struct ServerPage: Equatable, Sendable, WireCodable {
     /// In order of their clusters' names. A page has all servers of a name or none.
     public var servers: [ServerSummary]

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// What a node says about one of its servers, whether that runs or not.
+@_documentation(visibility: internal)
 public struct ServerSummary: Equatable, Sendable {
     public enum State: UInt8, Sendable, CaseIterable {
         /// It leads, and a majority of the voters is up.

@@ -17,6 +17,7 @@
 ///
 /// The number of a type never gets another meaning. A node answers an unknown type from a client with `error`, and
 /// counts and skips one from a node.
+@_documentation(visibility: internal)
 public enum FrameType: UInt8, Sendable, CaseIterable {
     // Every connection.
     case hello = 1

@@ -9,6 +9,7 @@ import NIOCore
 /// | 5 | 1 | flags, 0 so far |
 /// | 6 | 2 | shard of the receiver, 0 so far |
 /// | 8 | 8 | correlation: the number that the sender of a request chose; the answer repeats it |
+@_documentation(visibility: internal)
 public struct FrameHeader: Equatable, Sendable {
     public static let byteCount = 16
     /// How many bytes of the header the length field counts.

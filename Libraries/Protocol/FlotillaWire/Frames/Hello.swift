@@ -2,6 +2,7 @@ import NIOCore
 
 /// The version of a protocol or a file format. Versions of the same major number understand each other: a higher minor
 /// number only adds.
+@_documentation(visibility: internal)
 public struct FormatVersion: Equatable, Sendable, CustomStringConvertible {
     /// Rises with changes that older readers would misunderstand.
     public var major: UInt16
@@ -19,6 +20,7 @@ public struct FormatVersion: Equatable, Sendable, CustomStringConvertible {
 
 /// The first frame in each direction of a connection: who the sender is, and which protocol it speaks. The side that
 /// dialled sends `hello`. The other side answers with `welcome`, which has the same body, or sends `error` and closes.
+@_documentation(visibility: internal)
 public struct Hello: Equatable, Sendable {
     /// "FLTL" as bytes on the wire.
     public static let magic: UInt32 = 0x4c54_4c46

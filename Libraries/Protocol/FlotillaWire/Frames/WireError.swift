@@ -8,6 +8,7 @@ public struct WireError: Error, Equatable, CustomStringConvertible {
             case limit
             case version
             case checksum
+            case thrown
         }
         private let value: Value
         private init(_ value: Value) { self.value = value }
@@ -21,6 +22,8 @@ public struct WireError: Error, Equatable, CustomStringConvertible {
         public static let version = Code(.version)
         /// A checksum does not match.
         public static let checksum = Code(.checksum)
+        /// A query was read, but its machine has thrown an error.
+        package static let thrown = Code(.thrown)
         /// The code's name.
         public var description: String { value.rawValue }
     }

@@ -7,6 +7,15 @@ public struct WireReader: Sendable {
     @usableFromInline var unread: ByteBuffer
     /// Whether the bytes are a command that was appended before format level 1. It must be read as it was then.
     package var isOfUncheckedEntry = false
+    package var unknownFields = UnknownFields.skipped
+
+    /// What a `FlotillaCodable` type does with fields that it does not have.
+    package enum UnknownFields: Sendable {
+        case skipped
+        case refused
+        /// They are skipped, and reported if a state is being restored.
+        case reported
+    }
 
     /// A reader of the buffer's readable bytes.
     @inlinable
@@ -17,6 +26,13 @@ public struct WireReader: Sendable {
     package init(command: ByteBuffer, isChecked: Bool) {
         unread = command
         isOfUncheckedEntry = !isChecked
+    }
+
+    /// A reader of a query. An answer that ignores a part of its query would be wrong.
+    @usableFromInline
+    package init(query: ByteBuffer) {
+        unread = query
+        unknownFields = .refused
     }
 
     /// What has not been read yet.

@@ -2,6 +2,7 @@ import NIOCore
 
 /// The sender and the receiver of a consensus message. It names the cluster and the storage of both servers, so a
 /// server never accepts a message for an earlier server of its name.
+@_documentation(visibility: internal)
 public struct ConsensusAddress: Equatable, Sendable {
     public var cluster: ClusterID
     public var sender: ServerUID

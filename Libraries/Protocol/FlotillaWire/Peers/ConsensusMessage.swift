@@ -4,6 +4,7 @@ import NIOCore
 ///
 /// An `appendEntries` does not hold its entries: the consensus core only knows their indexes and terms. Whoever encodes
 /// the frame appends their bytes.
+@_documentation(visibility: internal)
 public enum ConsensusMessage: Equatable, Sendable {
     case appendEntries(AppendEntries)
     case appendReply(AppendReply)
@@ -21,6 +22,7 @@ public enum ConsensusMessage: Equatable, Sendable {
 
 /// Asks a follower to append entries after a position at which both logs must agree (Raft, section 5.3). Without
 /// entries it only asks whether the logs agree there.
+@_documentation(visibility: internal)
 public struct AppendEntries: Equatable, Sendable {
     /// The leader's term.
     public var term: Term
@@ -46,6 +48,7 @@ public struct AppendEntries: Equatable, Sendable {
 }
 
 /// A follower's answer to `AppendEntries`.
+@_documentation(visibility: internal)
 public struct AppendReply: Equatable, Sendable {
     public enum Outcome: Equatable, Sendable {
         /// The follower's log matches the leader's up to this index, and is durable there.
@@ -70,6 +73,7 @@ public struct AppendReply: Equatable, Sendable {
 
 /// Tells followers the commit index when there is nothing else to send, so that they apply the last entries before a
 /// pause. It has no answer.
+@_documentation(visibility: internal)
 public struct CommitNotice: Equatable, Sendable {
     /// The leader's term.
     public var term: Term
@@ -83,6 +87,7 @@ public struct CommitNotice: Equatable, Sendable {
 }
 
 /// Asks for a vote, or in a pre-vote whether the receiver would give one (Ongaro 2014, section 9.6).
+@_documentation(visibility: internal)
 public struct VoteRequest: Equatable, Sendable {
     public enum Kind: UInt8, Sendable, CaseIterable {
         /// Asks for a vote in `term`.
@@ -111,6 +116,7 @@ public struct VoteRequest: Equatable, Sendable {
 }
 
 /// The answer to `VoteRequest`.
+@_documentation(visibility: internal)
 public struct VoteReply: Equatable, Sendable {
     /// The kind of the request.
     public var kind: VoteRequest.Kind
@@ -127,6 +133,7 @@ public struct VoteReply: Equatable, Sendable {
 
 /// Asks followers to confirm that the sender still leads, for consistent queries (read index: Ongaro 2014, section
 /// 6.4). The follower sends the same message back, with its own term if that is newer.
+@_documentation(visibility: internal)
 public struct ReadRound: Equatable, Sendable {
     /// The leader's term; in a reply, the follower's.
     public var term: Term
@@ -140,6 +147,7 @@ public struct ReadRound: Equatable, Sendable {
 }
 
 /// Asks the leader for the index that the follower must have applied before it may answer a consistent query.
+@_documentation(visibility: internal)
 public struct ReadIndexRequest: Equatable, Sendable {
     /// The follower's term.
     public var term: Term
@@ -153,6 +161,7 @@ public struct ReadIndexRequest: Equatable, Sendable {
 }
 
 /// The answer to `ReadIndexRequest`.
+@_documentation(visibility: internal)
 public struct ReadIndexReply: Equatable, Sendable {
     /// The leader's term.
     public var term: Term
@@ -170,6 +179,7 @@ public struct ReadIndexReply: Equatable, Sendable {
 
 /// Asks a follower to start an election at once, since the leader transfers leadership to it (Ongaro 2014, section
 /// 3.10).
+@_documentation(visibility: internal)
 public struct TimeoutNow: Equatable, Sendable {
     /// The leader's term.
     public var term: Term
@@ -178,6 +188,7 @@ public struct TimeoutNow: Equatable, Sendable {
 }
 
 /// Tells a server that it was removed from the cluster, so that it stops campaigning.
+@_documentation(visibility: internal)
 public struct Removed: Equatable, Sendable {
     /// The sender's term.
     public var term: Term
@@ -194,6 +205,7 @@ public struct Removed: Equatable, Sendable {
 /// Offers a snapshot to a follower that needs entries which the leader's log does not have any more (Raft, section 7).
 /// The follower then reads the snapshot in chunks with `SnapshotRequest`. If its log already reaches further, it
 /// answers how far.
+@_documentation(visibility: internal)
 public struct InstallSnapshot: Equatable, Sendable {
     /// The leader's term.
     public var term: Term

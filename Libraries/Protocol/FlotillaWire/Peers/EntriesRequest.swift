@@ -3,6 +3,7 @@ import NIOCore
 /// Asks another server of the cluster for committed entries that the sender can't read from its disk any more. Any
 /// server may answer, not only the leader: a committed entry is the same everywhere (Raft's state machine safety,
 /// section 5.4.3).
+@_documentation(visibility: internal)
 public struct EntriesRequest: Equatable, Sendable {
     /// The most indexes in a request.
     public static let maxCount = 1_024
@@ -18,6 +19,7 @@ public struct EntriesRequest: Equatable, Sendable {
 }
 
 /// The answer to an `EntriesRequest`.
+@_documentation(visibility: internal)
 public struct EntriesReply: Equatable, Sendable {
     public var address: ConsensusAddress
     /// The first index of the request.

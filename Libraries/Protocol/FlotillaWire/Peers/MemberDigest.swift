@@ -4,6 +4,7 @@ import NIOCore
 ///
 /// Members that run the same program and the same version of the state machine must have equal replies and equal
 /// states, since they apply the same entries.
+@_documentation(visibility: internal)
 public struct MemberDigest: Equatable, Sendable {
     public enum Subject: UInt8, Sendable {
         /// The state machine's replies to the commands of the range.
@@ -19,7 +20,8 @@ public struct MemberDigest: Equatable, Sendable {
     /// one.
     public var first: LogIndex
     public var last: LogIndex
-    /// The term of the last entry. If it is the same at two members, so are their logs up to there.
+    /// The term of the last entry. If it is the same at two members, so are their logs up to there. Zero in a message
+    /// that has no checksum, and only names `nextState`.
     public var term: Term
     /// The version of the state machine that was in use for the whole range.
     public var version: MachineVersion

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// How willing a node is to lead clusters. Where there is a choice, the earlier case leads.
+@_documentation(visibility: internal)
 public enum Willingness: UInt8, Sendable, CaseIterable, Comparable {
     case willing = 0
     /// The node leads only where no other can, by its settings.

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// A message from one node to another, about the nodes themselves or about their servers as a whole.
+@_documentation(visibility: internal)
 public enum PeerMessage: Equatable, Sendable {
     /// Asks for a sign of life, and tells a digest of the leaders that the sender knows.
     case ping(Ping)

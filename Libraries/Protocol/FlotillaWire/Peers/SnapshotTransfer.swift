@@ -2,6 +2,7 @@ import NIOCore
 
 /// Identifies a snapshot within its cluster by the last entry that it covers. Snapshots with the same name hold the
 /// same state.
+@_documentation(visibility: internal)
 public struct SnapshotName: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The last entry that it covers.
     public var index: LogIndex
@@ -23,6 +24,7 @@ public struct SnapshotName: Hashable, Comparable, Sendable, CustomStringConverti
 
 /// A position in the stream of a snapshot: first the bytes of its file, then the live entries in order of their
 /// indexes.
+@_documentation(visibility: internal)
 public enum SnapshotPosition: Equatable, Sendable {
     /// An offset in the file.
     case file(offset: UInt64)
@@ -32,6 +34,7 @@ public enum SnapshotPosition: Equatable, Sendable {
 
 /// Asks another server of the cluster for a chunk of a snapshot. The receiver of a snapshot asks for one chunk after
 /// the other, so nothing arrives faster than it can write, and an interrupted transfer can be continued.
+@_documentation(visibility: internal)
 public struct SnapshotRequest: Equatable, Sendable {
     public var address: ConsensusAddress
     public var snapshot: SnapshotName
@@ -46,6 +49,7 @@ public struct SnapshotRequest: Equatable, Sendable {
 }
 
 /// The answer to a `SnapshotRequest`.
+@_documentation(visibility: internal)
 public struct SnapshotPart: Equatable, Sendable {
     public enum Content: Equatable, Sendable {
         /// Bytes of the file, and the length of the whole file. Empty only at its end.

@@ -2,6 +2,7 @@ import NIOCore
 
 /// The highest version of a state machine that clusters may run, where an operator decides about that
 /// (`machine-upgrade: manual`).
+@_documentation(visibility: internal)
 public struct Approval: Equatable, Sendable {
     /// The name of the state machine, as registered at the nodes.
     public var machine: String

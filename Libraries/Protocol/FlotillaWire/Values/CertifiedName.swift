@@ -2,6 +2,7 @@
 ///
 /// It stands there as a URI, and not as an address, so that whoever has the certificate may move: `flotilla:node/n1`,
 /// `flotilla:client/app`.
+@_documentation(visibility: internal)
 public enum CertifiedName: Hashable, Sendable, CustomStringConvertible {
     case node(NodeName)
     case client(ClientName)

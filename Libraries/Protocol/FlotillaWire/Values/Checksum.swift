@@ -2,6 +2,7 @@ import CFlotilla
 
 /// CRC32C (Castagnoli, RFC 3720 appendix B.4), the checksum of everything that Flotilla stores, and of commands on
 /// their way.
+@_documentation(visibility: internal)
 public enum Checksum {
     /// The checksum of some bytes. To go on from earlier bytes, pass their checksum.
     @inlinable

@@ -1,4 +1,5 @@
 /// The name of a client, as its certificate has it.
+@_documentation(visibility: internal)
 public struct ClientName: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The text.
     public let description: String

@@ -34,6 +34,7 @@ public struct Term: Hashable, Comparable, Sendable, CustomStringConvertible, Exp
 
 /// How often a node has been started on its data directory. The node makes the new number durable before it sends
 /// anything.
+@_documentation(visibility: internal)
 public struct Incarnation: Hashable, Comparable, Sendable, CustomStringConvertible {
     public var rawValue: UInt64
     @inlinable public init(_ rawValue: UInt64) { self.rawValue = rawValue }
@@ -43,6 +44,7 @@ public struct Incarnation: Hashable, Comparable, Sendable, CustomStringConvertib
 
 /// How often a server has truncated its log since it was started. A notice with an older epoch than the server's may be
 /// about entries that were truncated.
+@_documentation(visibility: internal)
 public struct LogEpoch: Hashable, Comparable, Sendable {
     public var rawValue: UInt32
     @inlinable public init(_ rawValue: UInt32) { self.rawValue = rawValue }
@@ -63,6 +65,7 @@ public struct MachineVersion: Hashable, Comparable, Sendable, CustomStringConver
 }
 
 /// What a server must have on disk before it acts on it: its term, and its vote in that term (Raft's persistent state).
+@_documentation(visibility: internal)
 public struct HardState: Hashable, Sendable {
     /// The latest term that the server has seen.
     public var term: Term

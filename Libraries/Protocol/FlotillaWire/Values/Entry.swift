@@ -1,4 +1,5 @@
 /// The kind of a log entry.
+@_documentation(visibility: internal)
 public enum EntryKind: UInt8, Sendable, CaseIterable {
     /// A command for the state machine, after a `CommandPrefix`.
     case command = 1
@@ -38,6 +39,7 @@ public enum EntryKind: UInt8, Sendable, CaseIterable {
 ///
 /// The body has its own checksum, so an entry with a damaged body can still be identified (by index, term and body
 /// checksum), and repaired from another member.
+@_documentation(visibility: internal)
 public struct EntryHeader: Equatable, Sendable {
     public static let byteCount = 40
 

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// An entry of a server's log, as clients can read it.
+@_documentation(visibility: internal)
 public struct LogEntry: Equatable, Sendable, WireCodable {
     public var index: LogIndex
     /// The term of the leader that appended it.

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// A change of one member of a cluster (Ongaro 2014, section 4.1).
+@_documentation(visibility: internal)
 public enum MemberChange: Equatable, Sendable, WireCodable {
     /// Adds a member on a node, or changes the role of the member there. The leader sets the target of a promotable
     /// member.

@@ -1,4 +1,5 @@
 /// Names that have something in common: `*` stands for any characters.
+@_documentation(visibility: internal)
 public struct NamePattern: Equatable, Sendable {
     /// `nil` for any characters.
     ///

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// A distribution of measured values, such as durations.
+@_documentation(visibility: internal)
 public struct NamedHistogram: Equatable, Sendable, WireCodable {
     /// Lower case with underscores; the unit is at the end.
     public var name: String

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// A release of Flotilla. Nodes tell theirs to clients, so that operators see which ones need an upgrade.
+@_documentation(visibility: internal)
 public struct Release: Comparable, Sendable, CustomStringConvertible {
     public var major: UInt16
     public var minor: UInt16

@@ -1,6 +1,7 @@
 import NIOCore
 
 /// What an operator can have a node do to its own server of a cluster, without asking the other members.
+@_documentation(visibility: internal)
 public enum ServerControl: UInt8, Sendable, CaseIterable {
     /// Starts a server that was stopped.
     case start = 0

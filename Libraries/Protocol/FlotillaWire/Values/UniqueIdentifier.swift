@@ -5,6 +5,7 @@ import NIOCore
 /// Nodes, clusters and servers have a name that people choose, and an identity that is drawn once and never used again.
 /// Code that protects data compares identities, so it never takes a new node, cluster or server for an earlier one of
 /// the same name.
+@_documentation(visibility: internal)
 public protocol UniqueIdentifier: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The upper 64 bits.
     var high: UInt64 { get }

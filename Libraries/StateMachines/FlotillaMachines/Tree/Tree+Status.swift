@@ -5,6 +5,7 @@ import NIOCore
 /// What a tree says about itself, and about the clients that serve it to others.
 extension Tree {
     /// The answer to `Query.status`.
+    @_documentation(visibility: internal)
     public struct Status: Equatable, Sendable {
         /// About how much memory the tree takes, with its history.
         public var byteCount: Int
@@ -17,6 +18,7 @@ extension Tree {
     }
 
     /// What a client has said about itself. It is no key, and ends with the client's session.
+    @_documentation(visibility: internal)
     public struct Announcement: Equatable, Sendable {
         public var session: SessionID
         public var content: [UInt8]

@@ -3,6 +3,7 @@ import NIOCore
 
 extension Tree {
     /// Where a change is in the history.
+    @_documentation(visibility: internal)
     public struct Position: Comparable, WireCodable {
         public var revision: Int64
         /// How many changes of the same revision come before it.
@@ -64,6 +65,7 @@ extension Tree {
     }
 
     /// Asks for the changes in some ranges.
+    @_documentation(visibility: internal)
     public struct ChangeRequest: Equatable, WireCodable {
         public var start: Position
         public var ranges: [KeyRange]
@@ -92,6 +94,7 @@ extension Tree {
     }
 
     /// Changes in the order of the history. A page may end within a revision.
+    @_documentation(visibility: internal)
     public struct ChangePage: Equatable, Sendable {
         public var changes: [Change]
         /// Where to go on. No change before it is missing.

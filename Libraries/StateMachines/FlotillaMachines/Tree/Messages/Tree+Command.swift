@@ -3,6 +3,7 @@ import NIOCore
 
 extension Tree {
     /// What changes a tree.
+    @_documentation(visibility: internal)
     public enum Command: Equatable, Sendable {
         case perform(Operation)
         /// Starts a lease of at least two seconds.
@@ -27,6 +28,7 @@ extension Tree {
     }
 
     /// What reads a tree.
+    @_documentation(visibility: internal)
     public enum Query: Equatable, Sendable {
         /// Only the revisions that each answer has.
         case revision

@@ -3,6 +3,7 @@ import NIOCore
 
 extension Tree {
     /// A condition of a transaction. It is about the state before the command, and must hold for each key of its range.
+    @_documentation(visibility: internal)
     public enum Condition: Equatable, Sendable {
         /// A number of an item.
         public enum Field: UInt8, Sendable { case version, createRevision, revision, lease }

@@ -46,6 +46,7 @@ extension Tree {
     }
 
     /// A lease that has not ended.
+    @_documentation(visibility: internal)
     public struct LeaseState: Equatable, Sendable {
         public var lease: Lease
         /// For how long each renewal holds.

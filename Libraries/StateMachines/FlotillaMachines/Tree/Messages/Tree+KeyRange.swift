@@ -6,6 +6,7 @@ extension Tree {
     public typealias Key = KeyValue.Key
 
     /// The keys from `start` on that are below `end`.
+    @_documentation(visibility: internal)
     public struct KeyRange: WireCodable, Hashable {
         public var start: Key
         /// `nil` for no end.

@@ -3,6 +3,7 @@ import NIOCore
 
 extension Tree {
     /// Something that takes effect as a whole, in at most one revision.
+    @_documentation(visibility: internal)
     public enum Operation: Equatable, Sendable {
         indirect case read(Read)
         case put(Put)
@@ -11,6 +12,7 @@ extension Tree {
     }
 
     /// Stores a value.
+    @_documentation(visibility: internal)
     public struct Put: Equatable, Sendable {
         public var key: Key
         /// `nil` keeps the value. The key must exist then.
@@ -26,6 +28,7 @@ extension Tree {
     }
 
     /// Deletes a range of keys.
+    @_documentation(visibility: internal)
     public struct Delete: Equatable, Sendable {
         public var range: KeyRange
         /// Only so many keys, the first ones; 0 for all.
@@ -39,6 +42,7 @@ extension Tree {
     }
 
     /// Runs some operations if all conditions hold, and others if not. No key may be put twice, or put and deleted.
+    @_documentation(visibility: internal)
     public struct Transaction: Equatable, Sendable {
         public var conditions: [Condition]
         public var success: [Operation]

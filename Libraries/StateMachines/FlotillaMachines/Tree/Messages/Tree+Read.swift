@@ -3,6 +3,7 @@ import NIOCore
 
 extension Tree {
     /// Reads a range of keys.
+    @_documentation(visibility: internal)
     public struct Read: Equatable, Sendable {
         /// What a read returns.
         public enum Content: UInt8, Sendable {
@@ -36,6 +37,7 @@ extension Tree {
     }
 
     /// An order of items. Equal ones come by ascending keys.
+    @_documentation(visibility: internal)
     public struct Order: Equatable, WireCodable {
         /// What items are sorted by.
         public enum Field: UInt8, Sendable { case key, version, createRevision, revision, value }
@@ -72,6 +74,7 @@ extension Tree {
     }
 
     /// The result of a read, or a part of it.
+    @_documentation(visibility: internal)
     public struct Page: Equatable, Sendable {
         public var items: [Item] = []
         /// The number of items, or of the keys that were counted.

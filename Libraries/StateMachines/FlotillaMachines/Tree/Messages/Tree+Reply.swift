@@ -3,6 +3,7 @@ import NIOCore
 
 extension Tree {
     /// The reply to a command, or the answer to a query.
+    @_documentation(visibility: internal)
     public struct Reply: Equatable, Sendable {
         /// The tree's newest revision. After a write, it is the one that the write has made.
         public var revision: Int64
@@ -12,6 +13,7 @@ extension Tree {
     }
 
     /// What has come of a command, a query or an operation.
+    @_documentation(visibility: internal)
     public enum Outcome: Equatable, Sendable {
         case done
         case stored(previous: Item?)
@@ -28,6 +30,7 @@ extension Tree {
     }
 
     /// Why a tree has refused a request.
+    @_documentation(visibility: internal)
     public struct Refusal: Error, Equatable, Sendable {
         /// The kinds of refusals.
         public enum Reason: UInt8, Sendable {

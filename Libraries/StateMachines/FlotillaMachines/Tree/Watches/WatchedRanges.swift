@@ -1,4 +1,4 @@
-/// The ranges of a hub's watches. Adding or ending a watch costs O(log n) on average.
+/// The ranges of a dispatcher's watches. Adding or ending a watch costs O(log n) on average.
 ///
 /// They are kept in a few sorted indexes whose sizes at least double (Bentley and Saxe 1980). Ended watches stay there until
 /// they have caused as much work as it takes to build everything anew.

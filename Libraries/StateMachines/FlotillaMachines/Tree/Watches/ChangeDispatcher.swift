@@ -4,7 +4,7 @@ import DequeModule
 /// as a `WatchPace` says, one at a time, and passes each answer to `receive`.
 ///
 /// A watch is a cursor. It reads from a buffer that all share. If the buffer lacks what it needs, it asks the tree.
-package struct WatchHub: Sendable {
+package struct ChangeDispatcher: Sendable {
     /// What a watch does next.
     package enum Next: Equatable {
         /// It has moved past these changes.
@@ -21,7 +21,7 @@ package struct WatchHub: Sendable {
         var given: Tree.Position
         /// It has no change from `given` up to here.
         var cursor: Tree.Position
-        /// From where on the hub has asked for its ranges.
+        /// From where on the dispatcher has asked for its ranges.
         var coveredFrom: Tree.Position?
     }
 
@@ -80,7 +80,7 @@ package struct WatchHub: Sendable {
         if hurries, watches[number] != nil { hurrying.insert(number) } else { hurrying.remove(number) }
     }
 
-    /// The hub's newest whole revision, if a watch has all its changes up to there; `nil` if it is behind or ahead.
+    /// The dispatcher's newest whole revision, if a watch has all its changes up to there; `nil` if it is behind or ahead.
     package func progress(of number: Int) -> Int64? {
         guard let cursor = watches[number]?.cursor else { return nil }
         return cursor == position || cursor < position && !behind.contains(number) ? position.revision - 1 : nil

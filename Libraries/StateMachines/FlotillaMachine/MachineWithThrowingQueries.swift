@@ -1,0 +1,36 @@
+import FlotillaWire
+import NIOCore
+
+/// A state machine whose `answer` may throw. Declare it beside `CodableMachine` or `StateMachine`.
+///
+/// The caller gets a `FlotillaError` with `refused`, whose message has the description of the error. If it must tell errors
+/// apart, answer with a `Result` instead. Such a machine can't answer by `lookUp`.
+public protocol MachineWithThrowingQueries: StateMachine {
+    /// The machine's `Query` and `Answer`. Under those names, the compiler would not infer them from a throwing function.
+    associatedtype ThrowingQuery: WireCodable
+    associatedtype ThrowingAnswer: WireCodable
+
+    /// Answers a query from the current state, or refuses it.
+    func answer(_ query: ThrowingQuery, at context: QueryContext) throws -> ThrowingAnswer
+}
+
+extension MachineWithThrowingQueries {
+    /// For generic code that takes any `StateMachine`, and so can't catch the error. It traps then. Nodes don't call it.
+    @_disfavoredOverload
+    public func answer(_ query: ThrowingQuery, at context: QueryContext) -> ThrowingAnswer {
+        do { return try answer(query, at: context) } catch {
+            fatalError("\(Self.self) refuses a query: \(error)")
+        }
+    }
+
+    public func answerQuery(
+        _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
+    ) throws(WireError) -> PendingRead? {
+        var reader = WireReader(query: query)
+        let question = try ThrowingQuery(from: &reader)
+        do { try answer(question, at: context).encode(into: &buffer) } catch {
+            throw WireError(.thrown, "\(error)")
+        }
+        return nil
+    }
+}

@@ -1,0 +1,23 @@
+import FlotillaWire
+import NIOCore
+
+// A type conforms to a protocol once in a process, and programs may have a codec of their own for `Result`. So this one is a
+// product that they don't link.
+
+/// A flag that is set for a success, and then the value or the error.
+extension Result: WireCodable where Success: WireCodable, Failure: WireCodable {
+    public func encode(into buffer: inout ByteBuffer) {
+        switch self {
+        case .success(let value):
+            buffer.writeBool(true)
+            value.encode(into: &buffer)
+        case .failure(let error):
+            buffer.writeBool(false)
+            error.encode(into: &buffer)
+        }
+    }
+
+    public init(from reader: inout WireReader) throws(WireError) {
+        self = try reader.bool() ? .success(try Success(from: &reader)) : .failure(try Failure(from: &reader))
+    }
+}

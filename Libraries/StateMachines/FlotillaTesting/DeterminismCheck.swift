@@ -1,0 +1,181 @@
+import FlotillaMachine
+import FlotillaSimulation
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// Compares what the members of a test cluster make of each entry. A *twin* applies it too: that is a copy of the state which
+/// has been through a snapshot.
+///
+/// Unchecked, because a test cluster runs on the thread of its test.
+final class DeterminismCheck: @unchecked Sendable {
+    /// What the first member with some code has made of an entry.
+    private struct Outcome {
+        var member: String
+        var reply: ByteBuffer?
+        var state: StoredState?
+    }
+
+    private struct Mistake: Error { var text: String }
+
+    private static let causes = "Look for a clock, a random number, a UUID, or the order of a Set or a Dictionary"
+    /// Encoding the state after each entry takes quadratic time. So a long test may encode this much for each entry on average.
+    private static let bytesPerEntry = 128
+
+    var isEnabled = true
+    /// During an upgrade, the code whose states the new code must reach too.
+    var earlierCode: MachineCode?
+    private var outcomes: [ObjectIdentifier: [LogIndex: Outcome]] = [:]
+    private var spareBytes = 256 << 10
+    /// Only the first one, since all later ones may follow from it.
+    private var mistake: String?
+
+    func throwIfMistaken() throws(FlotillaError) {
+        if isEnabled, let mistake { throw FlotillaError(.internalError, mistake) }
+    }
+
+    func forgetMistake() { mistake = nil }
+
+    /// The machines of a member's node.
+    func registry(of code: MachineCode, for member: Int) -> MachineRegistry {
+        var registry = MachineRegistry()
+        registry.register(TestCaller.machineName, versions: code.versions) { [self] _ in
+            let machine = try code.make()
+            return InterceptedMachine(machine) { [self] (entries, version, replies, effects) throws(MachineFailure) in
+                var rest = entries
+                var last = (index: LogIndex.zero, term: Term.zero)
+                while rest.readableBytes > 0 {
+                    let entry = rest.readEntries(atMost: 1)
+                    last = try apply(entry, to: machine, code, of: member, &version, &replies, &effects)
+                }
+                return last
+            }
+        }
+        return registry
+    }
+
+    /// Compares a member's state, however large it is.
+    ///
+    /// - Returns: the state; `nil` if it can't be stored.
+    @discardableResult
+    func compareState(of member: Int, _ machine: HostedMachine, _ code: MachineCode, at index: LogIndex) -> StoredState?
+    {
+        var state: StoredState?
+        look {
+            state = try StoredState(of: machine)
+            try record(Outcome(member: "member \(member)", state: state), of: machine, code, at: index) {
+                "entry \(index)"
+            }
+        }
+        return state
+    }
+
+    private func apply(
+        _ entry: ByteBuffer, to machine: HostedMachine, _ code: MachineCode, of member: Int,
+        _ version: inout MachineVersion,
+        _ replies: inout Replies?, _ effects: inout Effects
+    ) throws(MachineFailure) -> (index: LogIndex, term: Term) {
+        let index = entry.withUnsafeReadableBytes { $0.baseAddress.flatMap(EntryHeader.loadTrusted) }?.index ?? .zero
+        let known = outcomes[code.id]?[index]
+        if known == nil { spareBytes += Self.bytesPerEntry }
+        var twin: (machine: HostedMachine, original: Any?, version: MachineVersion)?
+        look {
+            guard known == nil, spareBytes > 0, let state = try StoredState(of: machine) else { return }
+            spareBytes -= state.byteCount
+            twin = (try code.restore(state, sessions: machine.sessions), code.state(machine), version)
+        }
+        let (last, reply) = try machine.applyKeepingReply(entry, &version, &replies, &effects)
+        look { [version] in
+            func cause() -> String { code.describe(entry, at: version) }
+            let earlier = earlierCode.flatMap { outcomes[$0.id]?[index]?.state }
+            let needsState = twin != nil || known?.state != nil || earlier != nil
+            let own = Outcome(
+                member: "member \(member)", reply: reply, state: needsState ? try StoredState(of: machine) : nil)
+            if let twin { try compare(own, with: twin, code, applying: entry, cause) }
+            if let earlier { try compare(own, withEarlier: earlier, code, cause) }
+            try record(own, of: machine, code, at: index, cause)
+        }
+        return last
+    }
+
+    private func look(_ body: () throws -> Void) {
+        guard isEnabled, mistake == nil else { return }
+        do { try body() } catch {
+            mistake = (error as? Mistake)?.text ?? "the state does not survive a snapshot: \(error)"
+        }
+    }
+
+    private func record(
+        _ own: Outcome, of machine: HostedMachine, _ code: MachineCode, at index: LogIndex, _ cause: () -> String
+    ) throws {
+        guard let first = outcomes[code.id]?[index] else { return outcomes[code.id, default: [:]][index] = own }
+        if first.state == nil { outcomes[code.id]?[index]?.state = own.state }
+        guard let found = try difference(first, own, of: machine, code) else { return }
+        let second = own.member == first.member ? "its replay of the log" : own.member
+        throw Mistake(
+            text:
+                "\(code.name) is not deterministic. After \(cause()), \(first.member) and \(second) have \(found). \(Self.causes)"
+        )
+    }
+
+    private func compare(
+        _ own: Outcome, with twin: (machine: HostedMachine, original: Any?, version: MachineVersion),
+        _ code: MachineCode,
+        applying entry: ByteBuffer, _ cause: () -> String
+    ) throws {
+        let restored = code.state(twin.machine)
+        var version = twin.version
+        var replies: Replies?
+        var effects = Effects()
+        let reply = try twin.machine.applyKeepingReply(entry, &version, &replies, &effects).reply
+        let other = Outcome(member: "a copy", reply: reply, state: try StoredState(of: twin.machine))
+        guard let found = try difference(own, other, of: twin.machine, code) else { return }
+        let lost = ValueDifference.first(between: twin.original, and: restored)
+        throw Mistake(
+            text:
+                "\(code.name) is not deterministic. After \(cause()), \(own.member) and a copy from a snapshot have \(found). "
+                + (lost.map { "The snapshot had changed the state: \($0)" } ?? Self.causes))
+    }
+
+    private func compare(
+        _ own: Outcome, withEarlier state: StoredState, _ code: MachineCode, _ cause: () -> String
+    ) throws {
+        // New code need only read the latest state, which `upgrade` checks.
+        guard let converted = try? code.restore(state) else { return }
+        let old = Outcome(member: "the old code", state: try StoredState(of: converted))
+        guard let found = try difference(old, own, of: converted, code) else { return }
+        throw Mistake(
+            text: "\(code.name) changes what the log means. After \(cause()), the old and the new code have \(found). "
+                + "Add a version, and keep the old behaviour while `context.machineVersion` is below it")
+    }
+
+    private func difference(
+        _ left: Outcome, _ right: Outcome, of machine: HostedMachine, _ code: MachineCode
+    ) throws -> String? {
+        func words(_ subject: String, _ left: Any?, _ right: Any?) -> String {
+            "different \(subject) (\(ValueDifference.first(between: left, and: right)?.description ?? "in their bytes only"))"
+        }
+        var found: [String] = []
+        if let ours = left.reply, let theirs = right.reply, ours != theirs {
+            found.append(words("replies", code.reply(ours), code.reply(theirs)))
+        }
+        if machine.hasComparableSnapshots, let ours = left.state, let theirs = right.state, ours != theirs {
+            found.append(words("states", code.state(try code.restore(ours)), code.state(try code.restore(theirs))))
+        }
+        return found.isEmpty ? nil : found.joined(separator: " and ")
+    }
+}
+
+extension HostedMachine {
+    /// Applies one entry, and returns its reply even if no client waits for that.
+    fileprivate func applyKeepingReply(
+        _ entry: ByteBuffer, _ version: inout MachineVersion, _ replies: inout Replies?, _ effects: inout Effects
+    ) throws(MachineFailure) -> (last: (index: LogIndex, term: Term), reply: ByteBuffer) {
+        let areKept = replies?.areKept ?? false
+        var all = areKept ? replies.take() : Replies()
+        defer { if areKept { replies = all } else if let all { replies?.add(all.bytes) } }
+        let start = all?.bytes.readableBytes ?? 0
+        let last = try apply(entry, version: &version, replies: &all, effects: &effects)
+        return (last, ByteBuffer(bytes: (all?.bytes ?? ByteBuffer()).readableBytesView.dropFirst(start)))
+    }
+}

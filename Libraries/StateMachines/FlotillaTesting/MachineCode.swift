@@ -1,0 +1,70 @@
+import FlotillaMachine
+import FlotillaWire
+import NIOCore
+
+/// One type of state machine, for code that does not know the type.
+struct MachineCode: Sendable {
+    let id: ObjectIdentifier
+    let name: String
+    let versions: ClosedRange<MachineVersion>
+    let make: @Sendable () throws -> HostedMachine
+    let state: @Sendable (HostedMachine) -> Any?
+    /// These return `nil` for bytes that they can't read.
+    let command: @Sendable (ByteBuffer, MachineVersion) -> Any?
+    let reply: @Sendable (ByteBuffer) -> Any?
+
+    init<Machine: StateMachine>(_ type: Machine.Type, _ configuration: MachineConfiguration) {
+        id = ObjectIdentifier(type)
+        name = String(describing: type)
+        versions = Machine.versions
+        make = {
+            MachineHost(try Machine(configuration: configuration), aux: Machine.makeAux(configuration: configuration))
+        }
+        state = { ($0 as? MachineHost<Machine>)?.state }
+        command = { bytes, version in
+            var reader = WireReader(bytes)
+            return try? Machine.readCommand(from: &reader, at: version)
+        }
+        reply = { bytes in (try? [Machine.Reply(wholePiece: bytes)] as [Any])?.first }
+    }
+
+    func restore(_ state: StoredState, sessions: SessionTable = SessionTable()) throws -> HostedMachine {
+        let machine = try make()
+        for piece in sessions.encodedPieces() { try machine.restoreSessions(piece) }
+        for piece in state.pieces { try machine.restore(piece) }
+        try machine.finishRestore()
+        return machine
+    }
+
+    /// Names the command or the event in an entry.
+    func describe(_ entry: ByteBuffer, at version: MachineVersion) -> String {
+        guard let header = entry.withUnsafeReadableBytes({ $0.baseAddress.flatMap(EntryHeader.loadTrusted) }) else {
+            return "an entry"
+        }
+        let payload = ReadEntries(of: [header.index], entries: [entry])[0]
+        if let command = payload.flatMap({ command($0, version) }) { return "the command \(shortText(of: command))" }
+        let body = entry.getSlice(at: entry.readerIndex + EntryHeader.byteCount, length: Int(header.bodyLength))
+        if let event = body.flatMap({ MachineEvent(header.kind, body: $0) }) { return "the event \(event)" }
+        return header.index == 1 ? "init(configuration:)" : "entry \(header.index), at version \(version)"
+    }
+}
+
+/// A state as a snapshot has it.
+struct StoredState: Equatable {
+    private(set) var pieces: [ByteBuffer] = []
+
+    /// `nil` if the machine has no snapshots.
+    init?(of machine: HostedMachine) throws {
+        guard let frozen = machine.freeze() else { return nil }
+        while let piece = try frozen.next() { pieces.append(piece) }
+    }
+
+    var byteCount: Int { pieces.reduce(0) { $0 + $1.readableBytes } }
+
+    /// It does not matter where the pieces end.
+    static func == (left: StoredState, right: StoredState) -> Bool {
+        left.pieces == right.pieces
+            || left.pieces.map(\.readableBytesView).joined().elementsEqual(
+                right.pieces.map(\.readableBytesView).joined())
+    }
+}

@@ -1,0 +1,55 @@
+/// The first place at which two values of one type differ.
+struct ValueDifference: CustomStringConvertible {
+    /// Objects may refer to each other in a circle.
+    private static let depthMax = 64
+
+    private var path: String
+    private let left: String
+    private let right: String
+
+    var description: String {
+        (path.isEmpty ? "" : "`\(path.trimmingPrefix("."))` is ") + "\(left) against \(right)"
+    }
+
+    /// `nil` if reflection shows no difference.
+    static func first(between left: Any?, and right: Any?, depth: Int = 0) -> ValueDifference? {
+        var whole: ValueDifference { ValueDifference(path: "", left: shortText(of: left), right: shortText(of: right)) }
+        guard let left, let right else { return left == nil && right == nil ? nil : whole }
+        if let left = left as? AnyHashable, left == right as? AnyHashable { return nil }
+        let (ours, theirs) = (parts(of: left), parts(of: right))
+        let style = Mirror(reflecting: left).displayStyle
+        let isOneCase = style != .enum && style != .optional || ours.keys == theirs.keys
+        guard !ours.isEmpty || !theirs.isEmpty, isOneCase, depth < depthMax else {
+            return String(reflecting: left) == String(reflecting: right) ? nil : whole
+        }
+        for name in Set(ours.keys).union(theirs.keys).sorted() {
+            guard var found = first(between: ours[name], and: theirs[name], depth: depth + 1) else { continue }
+            found.path = name + found.path
+            return found
+        }
+        return nil
+    }
+
+    /// The parts of a value, by what each adds to a path.
+    private static func parts(of value: Any) -> [String: Any] {
+        let mirror = Mirror(reflecting: value)
+        let named: [(String, Any)] = mirror.children.enumerated().map { place, child in
+            switch mirror.displayStyle {
+            case .optional?: return ("", child.value)
+            case .set?: return ("[\(String(reflecting: child.value))]", child.value)
+            case .dictionary?:
+                let pair = Mirror(reflecting: child.value).children.map(\.value)
+                return ("[\(String(reflecting: pair.first ?? place))]", pair.last ?? child.value)
+            default: return (child.label.map { $0.hasPrefix(".") ? $0 : ".\($0)" } ?? "[\(place)]", child.value)
+            }
+        }
+        return Dictionary(named) { first, _ in first }
+    }
+}
+
+/// A value for an error message.
+func shortText(of value: Any?) -> String {
+    guard let value else { return "absent" }
+    let text = value is String ? String(reflecting: value) : String(describing: value)
+    return text.count > 120 ? text.prefix(120) + "…" : text
+}
