@@ -37,6 +37,43 @@ struct TrapTests {
             await client.shutdown()
         }
     }
+    @Test func `a node that a trap has blocked ends, and says why`() async throws {
+        try await withPicky { node, picky in
+            for (query, reason) in [(13, "Division by zero"), (14, "no such zone")] as [(Int64, String)] {
+                await #expect(throws: FlotillaError.self) { try await picky.query(query) }
+                _ = try await eventually("the reason is logged") {
+                    node.printed.split(separator: "\n").first { $0.contains("has trapped: ") && $0.contains(reason) }
+                }
+            }
+            await #expect(throws: FlotillaError.self) { try await picky.query(14, timeout: .seconds(5)) }
+            #expect(try await node.ended() == 70)
+            #expect(node.printed.contains("has stood still for 10 seconds"))
+        }
+    }
+
+    @Test(arguments: [(15, []), (13, ["--no-handlers"])] as [(Int64, [String])])
+    func `an abort ends the node, and without the handlers any trap does`(query: Int64, flags: [String]) async throws {
+        try await withPicky(flags) { node, picky in
+            await #expect(throws: FlotillaError.self) { try await picky.query(query, timeout: .seconds(3)) }
+            let status = try await node.ended()
+            #expect(status != 0)
+            #expect(!node.printed.contains("has trapped"))
+        }
+    }
+
+    private func withPicky(
+        _ flags: [String] = [], _ body: (NodeProcess, ClusterClient<Numbers>) async throws -> Void
+    ) async throws {
+        try await LocalCluster.with(1, flags: flags, program: "TrapNode") { cluster in
+            let client = try await cluster.client(timeout: .seconds(20))
+            let picky = client.cluster(try ClusterName("picky"), of: Numbers.self)
+            _ = try await client.startCluster(picky.name, machine: "Picky", nodes: cluster.names)
+            #expect(try await picky.query(7) == 2)
+            try await body(cluster["n1"], picky)
+            await client.shutdown()
+        }
+    }
+
     @Test func `a machine that traps ends its node twice, and then only its own server`() async throws {
         try await LocalCluster.with(1, program: "TrapNode") { cluster in
             func overview() async throws -> NodeOverview.Server? {

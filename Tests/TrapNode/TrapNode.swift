@@ -25,7 +25,7 @@ struct Trapper: StateMachine {
     func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
 }
 
-/// A machine that traps on the query 13, and while it reads the command 13.
+/// A machine that traps on the queries 13 to 15, and while it reads the command 13.
 struct Picky: StateMachine {
     init(configuration: MachineConfiguration) {}
 
@@ -35,7 +35,16 @@ struct Picky: StateMachine {
 
     mutating func apply(_ command: Int64, at context: ApplyContext, effects: inout Effects) -> Int64 { command }
 
-    func answer(_ query: Int64, at context: QueryContext) -> Int64 { query.inverse }
+    func answer(_ query: Int64, at context: QueryContext) -> Int64 {
+        switch query {
+        case 14: Self.zone
+        case 15: abort()
+        default: query.inverse
+        }
+    }
+
+    /// The thread that traps here keeps the lock of this constant.
+    static let zone: Int64 = { fatalError("no such zone") }()
 }
 
 extension Int64 {
@@ -63,6 +72,7 @@ struct TrapNode {
             let parts = peer.split(separator: "=").map(String.init)
             configuration.peers.append((try NodeName(parts[0]), try NodeAddress(parts[1])))
         }
+        configuration.handlesTraps = !CommandLine.arguments.contains("--no-handlers")
         var machines = MachineRegistry.shipped(and: Picky.self)
         machines.register(Trapper.self, as: "trapper")
         let node = FlotillaNode(configuration: configuration, machines: machines) { address in

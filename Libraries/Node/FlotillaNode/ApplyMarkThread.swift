@@ -21,14 +21,14 @@ package final class ApplyMarkThread: Sendable {
     private let isStopping: Monitor<Bool>
     private let thread: DedicatedThread
 
-    /// Starts the thread. From now on a state machine that traps leaves its mark in the file.
+    /// Starts the thread. With `atTraps`, a state machine that traps leaves its mark in the file.
     ///
     /// - Parameter failed: called once, if the file can't be written. The thread goes on, and writes what it can later.
-    package init(_ file: ApplyMarkFile, failed: @escaping @Sendable (FileSystemError) -> Void) {
+    package init(_ file: ApplyMarkFile, atTraps: Bool = true, failed: @escaping @Sendable (FileSystemError) -> Void) {
         let isStopping = Monitor(false)
         self.isStopping = isStopping
         var report = FailureReport(tell: failed)
-        do { try file.writeAtTraps() } catch { report.send(error) }
+        do { if atTraps { try file.writeAtTraps() } } catch { report.send(error) }
         thread = DedicatedThread(name: "flotilla-mark") { [report] in
             Self.keep(file, until: isStopping, report)
         }

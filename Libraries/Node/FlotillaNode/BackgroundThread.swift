@@ -1,4 +1,5 @@
 /// A thread for tasks that block in file operations. A task that prefers its `executor` runs all its steps there.
+@_documentation(visibility: internal)
 public final class BackgroundThread: Sendable {
     /// Runs jobs on the thread, oldest first.
     private final class Executor: TaskExecutor {

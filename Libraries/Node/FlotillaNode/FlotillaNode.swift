@@ -11,11 +11,7 @@ import ServiceLifecycle
 import Synchronization
 
 /// A node. It hosts members of any number of clusters, and serves other nodes and clients on one port.
-///
-/// ```swift
-/// let node = FlotillaNode(configuration: configuration, machines: .shipped(and: Adder.self))
-/// try await ServiceGroup(services: [node], logger: node.logger).run()
-/// ```
+/// Applications run one with `StoreService`.
 ///
 /// `run` locks the data directory, recovers all members that were there before, and serves until it is stopped. After
 /// it has ended, it may be called again.
@@ -37,6 +33,7 @@ public final class FlotillaNode: Service {
     ///   - handlers: the functions that these machines may call, by name (`Effects.call`).
     ///   - logger: gets changes of the node's state, warnings and errors.
     ///   - onReady: called with the address that the node listens on, as soon as it serves.
+    @_documentation(visibility: internal)
     public init(
         configuration: NodeConfiguration, machines: MachineRegistry, handlers: [String: MachineHandler] = [:],
         logger: Logger = Logger(label: "flotilla"), onReady: @escaping @Sendable (NodeAddress) -> Void = { _ in }
@@ -59,7 +56,7 @@ public final class FlotillaNode: Service {
     ///   - `StorageError` if the data directory is locked, damaged or belongs to another node, if a setting makes no
     ///     sense, or if a write fails. With the code `hung`, threads that wait for the disk are left behind, and the
     ///     directory may stay locked: end the process then.
-    ///   - `FlotillaError` if the node can't listen on its address.
+    ///   - `FlotillaError` if the node can't listen on its address, or two of its machines have one name.
     public func run() async throws {
         handle.setStarting()
         do { try await serve() } catch {
@@ -69,6 +66,7 @@ public final class FlotillaNode: Service {
     }
 
     private func serve() async throws {
+        try machines.checkNames()
         let security = try await SecurityFiles(configuration)
         let threads = JobThreads()
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
@@ -236,7 +234,7 @@ public final class FlotillaNode: Service {
         try await loop.submit {
             guard let recovered = storage.recovered.take(), let applyMark = storage.applyMark.take() else { return }
             // The handler for traps needs a stack of its own: a state machine may overflow this thread's.
-            flotilla_take_signal_stack()
+            if configuration.handlesTraps { flotilla_take_signal_stack() }
             let kernel = Kernel(
                 identity: identity, start: directoryStart, configuration: configuration.kernelConfiguration,
                 registry: machines,
@@ -244,7 +242,7 @@ public final class FlotillaNode: Service {
                 now: NodeRuntime.now, wallClock: flotilla_wall_nanoseconds(),
                 applyMark: applyMark)
             kernel.stopwatch = { NodeRuntime.now.nanoseconds }
-            kernel.survives = SpareThread().survives
+            if configuration.handlesTraps { kernel.survives = SpareThread(for: loop, logger: logger).survives }
             let security = files.settings.map { settings in
                 NodeSecurity(settings, mode: files.mode, on: loop) { isPaused in listener.pauseAccepting(isPaused) }
             }

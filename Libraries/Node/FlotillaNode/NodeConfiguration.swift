@@ -47,6 +47,9 @@ public struct NodeConfiguration: Sendable {
     /// A file that says what clients may do, by the names in their certificates. `nil` by default: everything. It may change
     /// while the node runs.
     public var accessFile: String?
+    /// Whether the node installs signal handlers for crashes; `true` by default. With them a trap in a query fails only that
+    /// query, and the node notes at once which command has crashed it. Without them every trap ends the process.
+    public var handlesTraps = true
     /// Whether the process runs only this node. The node then trims the heap, and counts all resident memory as its own.
     package var ownsProcess = false
     /// Timeouts, limits and policies of the kernel.

@@ -104,7 +104,7 @@ extension NodeRuntime {
             logger.warning(
                 """
                 the state machine of \(server) is slow: an entry takes \(nanoseconds / 1_000) µs on average, which delays \
-                the other clusters of this node
+                the other clusters of this node. If that grows with the state, look for a scan or for copy-on-write
                 """)
         case .trapCaught(let server):
             logger.error(

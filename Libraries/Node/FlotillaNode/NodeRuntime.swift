@@ -224,6 +224,9 @@ final class NodeRuntime {
         let events = kernel.output.events
         kernel.output.events = []
         for event in events { log(event) }
+        if !kernel.output.warnings.isEmpty {
+            for warning in exchange(&kernel.output.warnings, with: []) { logger.warning("\(warning)") }
+        }
         if !kernel.output.healing.isEmpty {
             for event in exchange(&kernel.output.healing, with: []) { logger.info("\(event)") }
         }

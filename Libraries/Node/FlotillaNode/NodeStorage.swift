@@ -68,7 +68,7 @@ struct NodeStorage: Sendable {
             report.nanoseconds = flotilla_monotonic_nanoseconds() - began
             let start = recovered.start
             let (applyMark, applyMarkThread, damage) = try openApplyMark(
-                in: directory.path, applyMarkFailed: applyMarkFailed)
+                in: directory.path, atTraps: configuration.handlesTraps, applyMarkFailed: applyMarkFailed)
             if let damage { report.harmless.append(damage) }
             return NodeStorage(
                 directory: directory, files: files, settings: settings, segmentLimits: limits, mode: mode, start: start,
@@ -84,11 +84,11 @@ struct NodeStorage: Sendable {
     /// Reads which entries were being applied when the node ended. Without the file the node still works: it only helps
     /// with state machines that trap.
     private static func openApplyMark(
-        in directory: String, applyMarkFailed: @escaping @Sendable (any Error) -> Void
+        in directory: String, atTraps: Bool, applyMarkFailed: @escaping @Sendable (any Error) -> Void
     ) throws(StorageError) -> (ApplyMark, ApplyMarkThread?, Damage?) {
         do throws(StorageError) {
             let (mark, file, damage) = try ApplyMark.open(in: directory)
-            return (mark, ApplyMarkThread(file, failed: applyMarkFailed), damage)
+            return (mark, ApplyMarkThread(file, atTraps: atTraps, failed: applyMarkFailed), damage)
         } catch {
             guard error.code == .fileSystem else { throw error }
             applyMarkFailed(error)

@@ -6,6 +6,7 @@ import Synchronization
 ///
 /// The event loop hands over records and goes on. While one batch is being made durable, the next one gathers in the
 /// inbox. Files are created on a background thread.
+@_documentation(visibility: internal)
 public final class WALThread: Sendable {
     /// The configuration of the thread.
     public struct Configuration: Sendable {

@@ -15,6 +15,8 @@ struct flotilla_spare {
     int caller, worker;
     _Atomic(void (*)(void *)) body;
     _Atomic(void *) context;
+    // The instruction that has trapped.
+    _Atomic(void *) trap;
 };
 
 enum { RUN = 'r', DONE = 'd', TRAPPED = 't' };
@@ -80,11 +82,12 @@ struct flotilla_spare *flotilla_start_spare(void) {
     return NULL;
 }
 
-bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void *context) {
+bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void *context, void **trap) {
     atomic_store(&spare->body, body);
     atomic_store(&spare->context, context);
     say(spare->caller, RUN);
     if (hear(spare->caller) == DONE) return true;
+    *trap = atomic_load(&spare->trap);
     release(spare);
     return false;
 }
@@ -95,12 +98,13 @@ void flotilla_stop_spare(struct flotilla_spare *spare) {
     release(spare);
 }
 
-void flotilla_park_if_spare(void) {
+void flotilla_park_if_spare(void *instruction) {
     struct flotilla_spare *spare = atomic_load(&has_key) ? pthread_getspecific(running) : NULL;
     if (spare == NULL) return;
     sigset_t all;
     sigfillset(&all);
     pthread_sigmask(SIG_SETMASK, &all, NULL);
+    atomic_store(&spare->trap, instruction);
     say(spare->worker, TRAPPED);
     for (;;) pause();
 }

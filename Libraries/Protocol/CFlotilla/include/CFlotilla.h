@@ -69,14 +69,20 @@ struct flotilla_spare;
 struct flotilla_spare *flotilla_start_spare(void);
 
 /// Runs a function on the thread, and waits for it. False if it has trapped. The thread then sleeps for ever, and the spare is
-/// released.
-bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void *context);
+/// released, and `trap` gets the address of the instruction.
+bool flotilla_run_on_spare(struct flotilla_spare *spare, void (*body)(void *), void *context, void **trap);
 
 /// Ends the thread, and releases the spare.
 void flotilla_stop_spare(struct flotilla_spare *spare);
 
 /// For the handler of traps. If the calling thread runs a function as a spare, reports the trap and never returns.
-void flotilla_park_if_spare(void);
+void flotilla_park_if_spare(void *instruction);
+
+/// The messages of all fatal errors that Swift has printed so far; NULL if there is none, or the runtime does not keep them.
+const char *flotilla_fatal_messages(void);
+
+/// The file of the program or library that has an instruction, and its offset there; NULL if that is not known.
+const char *flotilla_place_of(const void *instruction, uintptr_t *offset);
 
 /// How many files the process may have open, sockets included.
 uint64_t flotilla_open_files_limit(void);

@@ -1,0 +1,25 @@
+import NIOCore
+import NIOPosix
+import Testing
+
+@testable import FlotillaNode
+
+@Suite(.timeLimit(.minutes(1))) struct LoopWatchdogTests {
+    @Test func `it notices a loop that stands still, and ends with its loop`() async throws {
+        let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+        let (loop, isStuck) = (group.next(), Monitor(false))
+        weak var held: Monitor<Bool>?
+        do {
+            let untouched = Monitor(false)
+            held = untouched
+            loop.execute { LoopWatchdog.watch(loop, patience: .hours(1)) { untouched.withLock { $0 = true } } }
+        }
+        let wasNoticed = loop.submit {
+            LoopWatchdog.watch(loop, patience: .milliseconds(20)) { isStuck.withLock { $0 = true } }
+            return isStuck.wait(nanoseconds: 50_000_000_000, until: { $0 }, then: { $0 })
+        }
+        #expect(try await wasNoticed.get() && held != nil)
+        try await group.shutdownGracefully()
+        #expect(held == nil, "a stopped node could end its process later")
+    }
+}
