@@ -13,7 +13,7 @@ import Testing
 @Suite(.timeLimit(.minutes(1))) struct ClusterFollowerTests {
     private let shelf: Shelf
     private let counters = ArchiverCounters()
-    private let limiters = NodeLimiters(1)
+    private let limiters = KeyedSemaphores<NodeName>(1)
     /// The last one leads.
     private let nodes: [TestNode]
     private var cluster: TestCluster
@@ -50,7 +50,7 @@ import Testing
     }
 
     /// Archives the cluster while a test goes on.
-    private func following(
+    private nonisolated(nonsending) func following(
         _ view: ClusterView, archivesLogs: Bool = false, _ body: (FollowedCluster) async throws -> Void
     ) async throws {
         let client = try await FlotillaClient.connect(to: nodes.map(\.address))
@@ -59,7 +59,7 @@ import Testing
         let followed = FollowedCluster(view, archived: try shelf.database.end(of: cluster.id))
         let follower = ClusterFollower(
             cluster: followed, client: client, database: shelf.database, configuration: configuration,
-            counters: counters, limiters: limiters, logLimiters: NodeLimiters(1), newSnapshots: WakeSignal(),
+            counters: counters, limiters: limiters, logLimiters: KeyedSemaphores<NodeName>(1), newSnapshots: Signal(),
             logger: .silent)
         let running = Task { try await follower.run() }
         defer { running.cancel() }
@@ -105,7 +105,7 @@ import Testing
 
     @Test func `reads that hang at one node hold up none at another`() async throws {
         nodes[1].follow(try member(at: 20))
-        try await limiters[nodes[0].name].run {
+        try await limiters[nodes[0].name].take {
             try await following(view(through: 20, without: nodes[0])) { _ in
                 try await until { try newest() == "20 from kv@n2" }
             }

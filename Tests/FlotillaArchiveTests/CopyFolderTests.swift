@@ -1,3 +1,4 @@
+import FlotillaClient
 import FlotillaWire
 import Foundation
 import NIOCore
@@ -22,7 +23,7 @@ import Testing
         SnapshotCopier(
             #"mkdir -p "\#(folder)/$FLOTILLA_COPY_CLUSTER" && cp "$FLOTILLA_COPY_FILE" "\#(folder)/$FLOTILLA_COPY_NAME""#,
             of: shelf.database, at: shelf.path, logInterval: .seconds(300), counters: counters,
-            newSnapshots: WakeSignal(), logger: .silent)
+            newSnapshots: Signal(), logger: .silent)
     }
 
     private func files() throws -> [String] {

@@ -38,7 +38,7 @@ import Testing
         let client = try await FlotillaClient.connect(to: [node.address])
         let archiver = LogArchiver(
             client: client, database: shelf.database, cluster: cluster.name, id: cluster.id, level: 1,
-            catchingUp: ConcurrencyLimiter(1), clusterCount: { 1 })
+            catchingUp: AsyncSemaphore(1), clusterCount: { 1 })
         let place = ServerPlace(id: cluster.server(node), uid: cluster.uid(node), address: node.address)
         let error = await #expect(throws: ArchiveError.self) {
             _ = try await archiver.run(from: place, after: 10, read: { _ in }, archived: { _ in })

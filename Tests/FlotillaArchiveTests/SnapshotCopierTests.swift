@@ -1,3 +1,4 @@
+import FlotillaClient
 import FlotillaWire
 import Foundation
 import GRDB
@@ -21,7 +22,7 @@ import Testing
     private func copier(_ command: String) throws -> SnapshotCopier {
         SnapshotCopier(
             "cd '\(away.path(percentEncoded: false))' && " + command, of: shelf.database, at: shelf.path,
-            counters: counters, newSnapshots: WakeSignal(), logger: .silent)
+            counters: counters, newSnapshots: Signal(), logger: .silent)
     }
 
     /// The lines that commands have written.

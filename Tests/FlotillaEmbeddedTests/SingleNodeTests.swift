@@ -1,3 +1,4 @@
+import FlotillaCoding
 import FlotillaEmbedded
 import Foundation
 import Logging
@@ -34,6 +35,48 @@ import Testing
             }
         }
         #expect(members.count == 1)
+    }
+
+    @Test func `the client takes settings, and keeps its home`() async throws {
+        var settings = ClientConfiguration()
+        settings.timeout = .seconds(42)
+        let store = try StoreService(in: directory, of: Seats.self, logger: logger, client: settings)
+        #expect(
+            store.client.configuration.timeout == .seconds(42)
+                && store.client.configuration.home == store.node.configuration.name)
+        await store.client.shutdown()
+    }
+
+    /// A namesake of the hall, with fewer fields.
+    private enum Next {
+        struct Seats: CodableMachine {
+            var sold: [String: String] = [:]
+            static var droppedFields: Set<String> { ["deadlines"] }
+            init(configuration: MachineConfiguration) {}
+            mutating func apply(_ command: Int, at context: ApplyContext, effects: inout Effects) {}
+            func answer(_ query: Nothing, at context: QueryContext) -> Int { 0 }
+        }
+
+    }
+
+    @Test func `no store starts with two machines of one name`() {
+        #expect(throws: FlotillaError.self) {
+            try StoreService(in: directory, of: Seats.self, machines: .shipped(and: Next.Seats.self))
+        }
+    }
+
+    @Test func `a snapshot with an unknown field opens, and that is logged and counted`() async throws {
+        defer { try? FileManager.default.removeItem(atPath: directory) }
+        let old = try StoreService(in: directory, of: Seats.self, logger: logger)
+        try await running(old) { _ = try await old.cluster(of: Seats.self).takeSnapshot(timeout: .seconds(20)) }
+        let log = LoggedLines()
+        let new = try StoreService(
+            in: directory, of: Next.Seats.self, logger: Logger(label: "") { _ in LoggedLinesHandler(lines: log) })
+        try await running(new) {
+            #expect(try await new.cluster(of: Next.Seats.self).query(Nothing()) == 0)
+            let values = try await new.client.overview().servers.flatMap(\.values)
+            #expect(values.contains(NamedValue("unknown_fields_total", 1)) && log.contain("without the field 'held',"))
+        }
     }
 
     @Test func `a node joins another, leaves it by a reset, and joins again`() async throws {

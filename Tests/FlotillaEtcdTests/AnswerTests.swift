@@ -18,7 +18,7 @@ struct AnswerTests {
     }
 
     private func add(
-        _ puts: [(Int64, UInt32)], next: (Int64, UInt32), bytes: Int = 1, to events: inout WatchEvents
+        _ puts: [(Int64, UInt32)], next: (Int64, UInt32), bytes: Int = 1, to events: inout WatchMessageBuilder
     ) throws -> [WatchResponse] {
         let changes = puts.map {
             Tree.Change(
@@ -31,7 +31,7 @@ struct AnswerTests {
     }
 
     @Test func `half a revision waits for its rest`() throws {
-        var events = WatchEvents(id: 7, WatchCreateRequest(), compactedRevision: 0)
+        var events = WatchMessageBuilder(id: 7, WatchCreateRequest(), compactedRevision: 0)
         #expect(try add([(2, 0), (3, 0)], next: (3, 1), to: &events).map { $0.events.map(\.kv.modRevision) } == [[2]])
         #expect(try add([(3, 1)], next: (3, 2), to: &events).isEmpty)
         #expect(try add([], next: (4, 0), to: &events).map { $0.events.map(\.kv.modRevision) } == [[3, 3]])
@@ -39,7 +39,7 @@ struct AnswerTests {
     }
 
     @Test(arguments: [true, false]) func `a long revision is cut only on request`(isCut: Bool) throws {
-        var events = WatchEvents(id: 7, .with { $0.fragment = isCut }, compactedRevision: 0)
+        var events = WatchMessageBuilder(id: 7, .with { $0.fragment = isCut }, compactedRevision: 0)
         let messages = try add((0..<5).map { (2, $0) }, next: (3, 0), bytes: 900_000, to: &events)
         #expect(messages.map(\.events.count) == (isCut ? [2, 2, 1] : [5]))
         #expect(messages.map(\.fragment) == (isCut ? [true, true, false] : [false]))

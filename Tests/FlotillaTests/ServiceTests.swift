@@ -66,6 +66,30 @@ import Testing
         }
     }
 
+    @Test func `an election and a trigger return at a shutdown, though their work has a command in flight`()
+        async throws
+    {
+        try await withNode("locks", "tree") { _, client in
+            let (locks, tree, notes) = (try client.locks("locks"), try client.tree("tree"), Notes())
+            @Sendable func work(_ name: String) async throws {
+                notes.add(name)
+                try? await Task.sleep(for: .seconds(3_600))
+                throw FlotillaError(.outcomeUnknown, "the task was cancelled after it was sent")
+            }
+            let loops = [
+                Loop { try await locks.lead("boss") { _ in try await work("lead") } },
+                Loop { try await tree.trigger(named: "t", on: "/**") { _ in try await work("trigger") } },
+            ]
+            let group = ServiceGroup(
+                services: loops, logger: Logger(label: "services", factory: { _ in SwiftLogNoOpLogHandler() }))
+            async let running: Void = group.run()
+            try await eventually("both have begun") { try await tree.put("/a", "") > 0 && notes.all.count == 2 }
+            await group.triggerGracefulShutdown()
+            try await running
+            #expect(try await locks.holder(of: "boss") == nil)
+        }
+    }
+
     @Test func `it is shut down when its task is cancelled`() async throws {
         try await withNode("counter") { node, _ in
             let client = try FlotillaClient(to: "\(node.endpoint), \(node.endpoint)")

@@ -42,6 +42,38 @@ import Testing
         }
     }
 
+    @Test func `a projection tells its changes, merged for a slow loop`() async throws {
+        try await withNode("tree") { _, client in
+            let tree = try client.tree("tree")
+            try await tree.put("/a", json: 1)
+            let ended = try await tree.withProjection(of: "/*", as: Int.self) { numbers in
+                var changes = numbers.changes.makeAsyncIterator()
+                #expect(await changes.next()?.map { [$0.old, $0.new] } == [[nil, 1]])
+                for path in ["/a", "/b"] as [TreePath] { try await tree.put(path, json: 2) }
+                try await tree.delete("/b")
+                try await numbers.waitFor(tree.put("/a", json: 3))
+                #expect(await changes.next()?.map { [$0.old, $0.new] } == [[1, 3]])
+                try await tree.delete("/a")
+                #expect(await changes.next()?.map(\.path) == ["/a"])
+                return numbers
+            }
+            #expect(await ended.changes.first { _ in true } == nil)
+        }
+    }
+
+    @Test func `a quiet projection stays young while its leader answers, and ages without it`() async throws {
+        try await withNode("tree") { node, client in
+            try await client.tree("tree").withProjection(of: "/*", as: Int.self) { numbers in
+                let start = ContinuousClock.now
+                try await eventually("a confirmation") { .now - numbers.age > start + .seconds(1) }
+                try await node.stop()
+                let stop = ContinuousClock.now
+                try await eventually("it has aged") { numbers.age > .seconds(1) }
+                #expect(.now - numbers.age < stop)
+            }
+        }
+    }
+
     @Test func `the next process gets the change at which a trigger has failed`() async throws {
         try await withNode("tree") { _, client in
             let (tree, notes, lease) = (try client.tree("tree"), Notes(), Tree.Lease(id: 1))

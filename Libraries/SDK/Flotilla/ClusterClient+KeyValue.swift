@@ -115,14 +115,16 @@ extension ClusterClient where Machine == KeyValue {
     nonisolated(nonsending) public func update<Value: ByteConvertible>(
         _ key: some ByteConvertible, timeout: Duration? = nil, _ change: (KeyValue.Item?) throws -> Value
     ) async throws -> Value {
-        let deadline = ContinuousClock.now + (timeout ?? client.configuration.timeout)
-        repeat {
-            let seen = try await get(key, timeout: max(.milliseconds(1), deadline - .now))
-            let value = try change(seen)
-            let left = max(.milliseconds(1), deadline - .now)
-            if try await put(key, value, ifUnchanged: seen, timeout: left) { return value }
-        } while deadline > .now
-        throw FlotillaError(.timeout, "others have changed the value again and again until the deadline")
+        let deadline = deadline(after: timeout)
+        return try await inTurn(at: key.byteBuffer, until: deadline) {
+            try await retryingConflicts(until: deadline) { () -> Value? in
+                let seen = try await get(key, timeout: deadline.timeLeft)
+                let value = try change(seen)
+                // A put without time would have an unknown outcome.
+                guard deadline > .now else { throw FlotillaError(.timeout, "the deadline has passed before the put") }
+                return try await put(key, value, ifUnchanged: seen, timeout: deadline.timeLeft) ? value : nil
+            }
+        }
     }
 
     private func put(

@@ -2,9 +2,9 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 import Foundation
-import ServiceLifecycle
 
 /// Another name for a client of a cluster of locks.
+@_documentation(visibility: internal)
 public typealias LockCluster = ClusterClient<Locks>
 
 /// Locks: each has one holder at a time, among all processes.
@@ -64,12 +64,9 @@ extension ClusterClient where Machine == Locks {
         _ election: String, as holder: String? = nil,
         _ work: @escaping @Sendable (_ token: LogIndex) async throws -> Value
     ) async throws -> Value {
-        do {
-            return try await cancelWhenGracefulShutdown { try await stand(in: election, as: holder, work) }
-        } catch let error as CancellationError where Task.isShuttingDownGracefully && !Task.isCancelled {
-            guard let nothing = () as? Value else { throw error }
-            return nothing
-        }
+        let result = try await untilGracefulShutdown { try await stand(in: election, as: holder, work) }
+        guard let value = result ?? () as? Value else { throw CancellationError() }
+        return value
     }
 
     private func stand<Value: Sendable>(
@@ -79,7 +76,7 @@ extension ClusterClient where Machine == Locks {
         while true {
             let held: HeldLock
             do { held = try await claim(election, holder, nil).acquire() } catch let error as FlotillaError
-                where hasLed && error.mayPass
+                where hasLed && error.isWorthWaiting
             {
                 // A back-off: the cluster may be away for longer than the client tries.
                 try await Task.sleep(for: .seconds(1))

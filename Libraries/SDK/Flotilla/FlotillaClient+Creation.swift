@@ -46,6 +46,7 @@ extension FlotillaClient {
     }
 
     /// The same as `create(name, of: Locks.self)`.
+    @_documentation(visibility: internal)
     public func createLocks(
         _ name: String, on nodes: [String] = [], timeout: Duration? = nil
     ) async throws -> LockCluster {

@@ -15,7 +15,7 @@ struct HeldLock: Sendable {
 
     private enum Outcome<Value: Sendable>: Sendable {
         case ended(Result<Value, any Error>)
-        case lost
+        case lost(FlotillaError?)
         /// The task was cancelled, so only the work's own end counts.
         case unwatched
     }
@@ -29,15 +29,14 @@ struct HeldLock: Sendable {
         }
         guard case .ended(let result)? = outcome else {
             claim.withdraw()
-            throw outcome == nil ? FlotillaError.clientWasShutDown : lost
+            if case .lost(let cause)? = outcome { throw LockLost(lock: claim.lock, token: token, cause: cause) }
+            throw FlotillaError.clientWasShutDown
         }
         let reply = await claim.withdraw(timeout: Task.isCancelled ? Self.patienceAfterCancellation : nil).value
         // The client's clock does not count the time for which its host slept.
-        guard reply != .notHeld else { throw lost }
+        guard reply != .notHeld else { throw LockLost(lock: claim.lock, token: token) }
         return try result.get()
     }
-
-    private var lost: LockLost { LockLost(lock: claim.lock, token: token) }
 
     /// Runs the work to its end, and cancels it if the lock is lost.
     private func watch<Value: Sendable>(
@@ -47,31 +46,30 @@ struct HeldLock: Sendable {
             group.addTask {
                 do { return .ended(.success(try await work(token))) } catch { return .ended(.failure(error)) }
             }
-            group.addTask { await waitForLoss() ? .lost : .unwatched }
+            group.addTask { await waitForLoss() }
             var first: Outcome<Value>?
             for await outcome in group {
                 if case .unwatched = outcome { continue }
                 first = first ?? outcome
                 group.cancelAll()
             }
-            return first ?? .lost
+            return first ?? .lost(nil)
         }
+        if case .lost = outcome { return outcome }
         // If the process was suspended, the work may have ended before the watcher woke.
-        return await certainUntil() == nil ? .lost : outcome
+        return await certainUntil() == nil ? .lost(nil) : outcome
     }
 
     /// Waits until the lock is lost, or may be.
-    ///
-    /// - Returns: `false` if the task is cancelled.
-    private func waitForLoss() async -> Bool {
+    private func waitForLoss<Value>() async -> Outcome<Value> {
         var events = claim.news.makeAsyncIterator()
         while let end = await certainUntil() {
             let timer = claim.wake(at: end)
             defer { timer.cancel() }
-            guard let event = await events.next() else { return false }
-            if case .ended = event { break }
+            guard let event = await events.next() else { return .unwatched }
+            if case .ended(let cause) = event { return .lost(cause) }
         }
-        return true
+        return .lost(nil)
     }
 
     /// Until when the client can be sure of the lock; `nil` if it was not sure at any time since the grant.

@@ -153,7 +153,7 @@ struct LockClaim: Sendable {
     /// The same for a task that has waited before. It also waits for failures that pass.
     private func askAgain() async throws -> Standing {
         while true {
-            do { return try await ask() } catch let error as FlotillaError where error.mayPass {
+            do { return try await ask() } catch let error as FlotillaError where error.isWorthWaiting {
                 try Task.checkCancellation()
                 if let deadline, deadline < .now() { throw error }
                 // A back-off.
@@ -186,21 +186,15 @@ struct LockClaim: Sendable {
         let command: Locks.Command = ticket == 0 ? .release(lock) : .withdraw(lock, ticket: ticket)
         var reply: Locks.Reply?
         do { reply = try await locks.observed(as: "release").process(command, timeout: timeout).reply } catch {
-            guard let error = error as? FlotillaError, error.fate == .applied || !error.mayPass else {
+            guard let error = error as? FlotillaError, error.fate == .applied || !error.isWorthWaiting else {
+                return (nil, false)
+            }
+            // After these refusals the claim lasts as long as its session.
+            if [.forbidden, .internalError].contains(error.code), await locks.sessionLife() != nil {
                 return (nil, false)
             }
         }
         desk.leave(lock, number)
         return (reply, true)
-    }
-}
-
-extension FlotillaError {
-    /// Whether the same may work later.
-    var mayPass: Bool {
-        switch code {
-        case .unknownCluster, .deleted, .shuttingDown, .invalidArgument, .malformed, .unsupported: false
-        default: true
-        }
     }
 }

@@ -27,9 +27,17 @@ public struct LockLost: Error, Equatable, CustomStringConvertible, LocalizedErro
     public let lock: String
     /// The token of the grant that was lost.
     public let token: LogIndex
+    /// Why, if the client knows, such as `forbidden`. `==` ignores it.
+    public internal(set) var cause: FlotillaError?
+
+    public static func == (left: LockLost, right: LockLost) -> Bool {
+        left.lock == right.lock && left.token == right.token
+    }
 
     /// One line for people.
-    public var description: String { "lock '\(lock)' was lost while it was held, with token \(token)" }
+    public var description: String {
+        "lock '\(lock)' was lost while it was held, with token \(token)\(cause.map { ": \($0)" } ?? "")"
+    }
     /// The same.
     public var errorDescription: String? { description }
 }

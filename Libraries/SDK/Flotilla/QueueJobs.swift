@@ -34,7 +34,7 @@ public struct QueueJobs: AsyncSequence, Sendable {
         public mutating func next() async throws -> QueueJob? {
             guard !Task.isShuttingDownGracefully else { return nil }
             do {
-                let loop = try await begun()
+                guard let loop = try await begun() else { return nil }
                 return try await cancelWhenGracefulShutdown {
                     var deliveries = loop.consumer.makeAsyncIterator()
                     return try await deliveries.next().map { QueueJob($0, of: loop.consumer) }
@@ -42,17 +42,17 @@ public struct QueueJobs: AsyncSequence, Sendable {
             } catch is CancellationError { return nil }
         }
 
-        private mutating func begun() async throws -> Loop {
+        /// `nil` at a graceful shutdown.
+        private mutating func begun() async throws -> Loop? {
             if let loop { return loop }
             guard (1...Int(Queue.Settings.prefetchMax)).contains(prefetch) else {
                 throw FlotillaError(
                     .invalidArgument, "prefetch \(prefetch): 1 to \(Queue.Settings.prefetchMax) are possible")
             }
-            let begun = try await cancelWhenGracefulShutdown { [queue, prefetch] in
+            loop = try await untilGracefulShutdown { [queue, prefetch] in
                 Loop(try await queue.consume(prefetch: UInt32(prefetch)))
             }
-            loop = begun
-            return begun
+            return loop
         }
     }
 

@@ -52,6 +52,7 @@ public final class StoreService: Service {
     ///   - settings: the encoded configuration of a new store's state machine.
     ///   - machines: the state machines that the node can run; by default those that ship with Flotilla.
     ///   - handlers: the handlers that state machines can call, by name.
+    ///   - client: the settings of `client`. Unless they say otherwise, it has the node's certificates and logger.
     ///   - configure: can change the other settings of the node.
     /// - Throws: `FlotillaError` with `invalidArgument`, or `NameError`, if an argument makes no sense.
     public init(
@@ -59,8 +60,9 @@ public final class StoreService: Service {
         machine: String = "kv",
         settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
         handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
-        configure: (inout NodeConfiguration) -> Void = { _ in }
+        client: ClientConfiguration = ClientConfiguration(), configure: (inout NodeConfiguration) -> Void = { _ in }
     ) throws {
+        try machines.checkNames()
         let (configuration, own, all) = try Self.place(
             at: address, among: addresses ?? [address], in: directory, configure)
         // The program may have passed on these variables itself.
@@ -70,12 +72,14 @@ public final class StoreService: Service {
         self.machines = machines
         self.id = if let id { try ClusterName(id) } else { try Store.defaultID() }
         node = FlotillaNode(configuration: configuration, machines: machines, handlers: handlers, logger: logger)
-        var client = ClientConfiguration()
-        client.logger = logger
-        // The node logs connections and leaders itself.
-        client.logger.logLevel = max(logger.logLevel, .warning)
-        client.home = configuration.name
-        client.certsDirectory = configuration.certsDirectoryInUse
+        var client = client
+        if client.logger.handler is SwiftLogNoOpLogHandler {
+            client.logger = logger
+            // The node logs connections and leaders itself.
+            client.logger.logLevel = max(logger.logLevel, .warning)
+        }
+        client.home = client.home ?? configuration.name
+        client.certsDirectory = client.certsDirectory ?? configuration.certsDirectoryInUse
         client.takesPlainNodes = configuration.takesPlainNodes
         client.ownStore = self.id
         self.client = try FlotillaClient(endpoints: [configuration.listen], configuration: client)
@@ -90,13 +94,13 @@ public final class StoreService: Service {
         at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
         of machine: Machine.Type, settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
         handlers: [String: MachineHandler] = [:], logger: Logger = Logger(label: "flotilla"),
-        configure: (inout NodeConfiguration) -> Void = { _ in }
+        client: ClientConfiguration = ClientConfiguration(), configure: (inout NodeConfiguration) -> Void = { _ in }
     ) throws {
         var machines = machines
         if !machines.names(of: machine).contains(Machine.registryName) { machines.register(machine) }
         try self.init(
             at: address, among: addresses, in: directory, id: id, machine: Machine.registryName, settings: settings,
-            machines: machines, handlers: handlers, logger: logger, configure: configure)
+            machines: machines, handlers: handlers, logger: logger, client: client, configure: configure)
     }
 
     /// Makes the configuration of the node.

@@ -18,7 +18,7 @@ struct Retrying {
         var pause = Duration.milliseconds(50)
         while true {
             do { return try await body() } catch let error as FlotillaError
-                where error.mayPass && ContinuousClock.now - began < patience
+                where error.isOutage && ContinuousClock.now - began < patience
             {
                 if ContinuousClock.now - told >= silence {
                     report("waiting for \(what()): \(error)")

@@ -97,9 +97,9 @@ final class Gateway: Service {
         boundary?.opened.whenFailure { self.logRefusal(of: origin, "\($0)") }
         let handler = ProtocolSwitch { [self] isHTTP2 in
             do {
-                let peer = try admit(channel, named: boundary?.name, on: port)
-                guard isHTTP2 else { return JSONResponder.add(to: channel, for: peer, logger: logger) }
-                try GRPCConnection.add(to: channel, for: peer)
+                let caller = try admit(channel, named: boundary?.name, on: port)
+                guard isHTTP2 else { return JSONResponder.add(to: channel, for: caller, logger: logger) }
+                try GRPCConnection.add(to: channel, for: caller)
             } catch {
                 logRefusal(of: origin, EtcdError(error).message)
                 throw error
@@ -108,8 +108,9 @@ final class Gateway: Service {
         try channel.pipeline.syncOperations.addHandler(handler)
     }
 
-    private func admit(_ channel: any Channel, named name: CertifiedName?, on port: GatewaySettings.Port) throws -> Peer
-    {
+    private func admit(
+        _ channel: any Channel, named name: CertifiedName?, on port: GatewaySettings.Port
+    ) throws -> EtcdClient {
         let cluster = try port.cluster ?? cluster(of: name)
         let identity = name.flatMap { name in security.map { (name: name, security: $0) } }
         // Whoever has no right must not start a cluster, or use up the connections of one.
@@ -121,7 +122,7 @@ final class Gateway: Service {
         guard tenant.meter.connections.add(1, ordering: .relaxed).newValue <= Self.connectionsPerStore else {
             throw EtcdError(.resourceExhausted, "the store \(cluster) has \(Self.connectionsPerStore) connections")
         }
-        return Peer(of: tenant, identity: identity)
+        return EtcdClient(of: tenant, identity: identity)
     }
 
     private func cluster(of name: CertifiedName?) throws -> ClusterName {

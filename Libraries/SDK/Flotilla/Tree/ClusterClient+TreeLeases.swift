@@ -5,8 +5,12 @@ import FlotillaWire
 /// A lease has ended, or may have, before the work under it did.
 public struct LeaseLost: Error, Equatable, CustomStringConvertible {
     public let lease: Tree.Lease
+    /// Why the last renewal has failed, such as `forbidden`. `==` ignores it.
+    public internal(set) var cause: FlotillaError?
 
-    public var description: String { "lease \(lease.id) was lost" }
+    public static func == (left: LeaseLost, right: LeaseLost) -> Bool { left.lease == right.lease }
+
+    public var description: String { "lease \(lease.id) was lost\(cause.map { ": \($0)" } ?? "")" }
 }
 
 extension ClusterClient where Machine == Tree {
@@ -59,9 +63,9 @@ struct HeldLease: Sendable {
     func run<Value: Sendable>(_ work: @escaping @Sendable (Tree.Lease) async throws -> Value) async throws -> Value {
         let stop = Signal()
         let result: Result<Value, any Error>? = await tree.holdingSession(stop: stop.raise) {
-            let result = await race(work, until: stop)
+            let (result, cause) = await race(work, until: stop)
             guard await revoke(isInHurry: result == nil || Task.isCancelled), let result else {
-                return .failure(LeaseLost(lease: lease))
+                return .failure(LeaseLost(lease: lease, cause: cause))
             }
             return result
         }
@@ -71,10 +75,10 @@ struct HeldLease: Sendable {
 
     /// Runs the work to its end.
     ///
-    /// - Returns: `nil` if the lease was not certain up to that end.
+    /// - Returns: `nil` if the lease was not certain up to that end; and why a renewal has failed then.
     private func race<Value: Sendable>(
         _ work: @escaping @Sendable (Tree.Lease) async throws -> Value, until stop: Signal
-    ) async -> Result<Value, any Error>? {
+    ) async -> (Result<Value, any Error>?, FlotillaError?) {
         // Renewals go on while cancelled work cleans up, so they have a task of their own.
         let renewals = Task {
             defer { stop.raise() }
@@ -95,29 +99,35 @@ struct HeldLease: Sendable {
         // In a process that was suspended, the work may end before the renewals notice the time.
         let end = ContinuousClock.now
         renewals.cancel()
-        return await end < renewals.value ? result : nil
+        let (certainUntil, cause) = await renewals.value
+        return end < certainUntil ? (result, nil) : (nil, cause)
     }
 
     /// Renews the lease until it is no longer certain, or the task is cancelled.
     ///
-    /// - Returns: until when it was certain.
-    private func keepAlive() async -> ContinuousClock.Instant {
+    /// - Returns: until when it was certain, and why the last renewal has failed.
+    private func keepAlive() async -> (ContinuousClock.Instant, FlotillaError?) {
+        var cause: FlotillaError?
         var (certainUntil, next) = (start + duration * 0.8, start + duration / 4)
         // The sleep fails only if the task is cancelled.
         while (try? await Task.sleep(until: min(next, certainUntil))) != nil, .now < certainUntil {
             let sent = ContinuousClock.now
             // Whatever has failed, it retries for as long as the lease is certain.
-            guard
-                let reply = try? await tree.send(
+            let reply: Tree.Reply
+            do {
+                reply = try await tree.send(
                     .keepAlive([lease]), as: "keepAlive", min(certainUntil.timeLeft, .seconds(60)))
-            else {
+                cause = nil
+            } catch {
+                // The last attempt has little time, so its timeout would hide a refusal.
+                if cause?.code != .forbidden { cause = error as? FlotillaError }
                 next = .now + .milliseconds(100)
                 continue
             }
-            if reply.outcome == .leases([]) { return start }
+            if reply.outcome == .leases([]) { return (start, nil) }
             (certainUntil, next) = (sent + duration * 0.8, sent + duration / 4)
         }
-        return certainUntil
+        return (certainUntil, cause)
     }
 
     /// - Returns: `false` if the lease had ended before.

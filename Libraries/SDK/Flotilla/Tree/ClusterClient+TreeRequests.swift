@@ -27,7 +27,9 @@ extension ClusterClient where Machine == Tree {
     ) async throws -> Tree.Reply {
         try await observed(as: name).query(query, consistency: consistency, timeout: timeout).accepted()
     }
+}
 
+extension ClusterClient {
     func deadline(after timeout: Duration?) -> ContinuousClock.Instant {
         .now + (timeout ?? client.configuration.timeout)
     }

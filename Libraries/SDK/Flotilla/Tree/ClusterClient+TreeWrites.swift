@@ -83,11 +83,14 @@ extension ClusterClient where Machine == Tree {
     nonisolated(nonsending) public func update<Value: ByteConvertible>(
         _ path: TreePath, timeout: Duration? = nil, _ change: (Tree.Item?) throws -> Value
     ) async throws -> Value {
-        try await transaction(timeout: timeout) { transaction in
-            let seen = try await transaction.get(path)
-            let value = try change(seen)
-            try transaction.write(Tree.Put(path.key, value.byteBuffer, lifetime: seen == nil ? .forever : nil))
-            return value
+        let deadline = deadline(after: timeout)
+        return try await inTurn(at: path, until: deadline) {
+            try await transaction(timeout: deadline.timeLeft) { transaction in
+                let seen = try await transaction.get(path)
+                let value = try change(seen)
+                try transaction.write(Tree.Put(path.key, value.byteBuffer, lifetime: seen == nil ? .forever : nil))
+                return value
+            }
         }
     }
 

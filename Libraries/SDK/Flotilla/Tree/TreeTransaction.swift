@@ -108,22 +108,13 @@ extension ClusterClient where Machine == Tree {
         timeout: Duration? = nil, _ body: nonisolated(nonsending) (TreeTransaction) async throws -> Value
     ) async throws -> Value {
         let deadline = deadline(after: timeout)
-        var longestPause = Duration.milliseconds(2)
-        while true {
+        return try await retryingConflicts(until: deadline) { () -> Value? in
             let attempt = TreeTransaction(of: self, deadline: deadline)
             defer { attempt.isOver = true }
             do {
                 let value = try await body(attempt)
-                if try await attempt.commit() { return value }
-            } catch {
-                guard attempt.isOutdated else { throw error }
-            }
-            guard .now + longestPause < deadline else {
-                throw FlotillaError(.timeout, "each attempt of the transaction had a conflict until the deadline")
-            }
-            // A random back-off keeps rivals from colliding again.
-            try await Task.sleep(for: longestPause * Double.random(in: 0...1))
-            longestPause = min(longestPause * 2, .milliseconds(200))
+                return try await attempt.commit() ? .some(value) : .none
+            } catch  where attempt.isOutdated { return .none }
         }
     }
 }

@@ -12,7 +12,7 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
     /// Waits for one answer after the other.
     public struct Iterator: AsyncIteratorProtocol, Sendable {
         fileprivate let query: Machine.Query
-        fileprivate var poller: WatchPoller<Machine>
+        fileprivate var poller: ClusterPoller<Machine>
         fileprivate var last: ByteBuffer?
 
         public mutating func next() async throws -> Machine.Answer? {
@@ -37,7 +37,7 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
         }
     }
 
-    public func makeAsyncIterator() -> Iterator { Iterator(query: query, poller: WatchPoller(of: cluster)) }
+    public func makeAsyncIterator() -> Iterator { Iterator(query: query, poller: ClusterPoller(of: cluster)) }
 }
 
 extension ClusterClient {

@@ -1,3 +1,4 @@
+import FlotillaClient
 import FlotillaWire
 import Synchronization
 

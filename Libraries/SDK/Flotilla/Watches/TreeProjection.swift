@@ -15,7 +15,15 @@ public final class TreeProjection<Value: Sendable>: Sendable {
         var waiters: [Int: Signal] = [:] { didSet { cursor?.setHurries(!waiters.isEmpty) } }
         weak var cursor: WatchCursor? { didSet { cursor?.setHurries(!waiters.isEmpty) } }
         var lastWaiter = 0
+        var readers: [Reader] = []
+        var isOver = false
+        /// The table has all changes that were made before this time.
+        var currentAt = ContinuousClock.now
+
+        mutating func updateAge() { currentAt = max(currentAt, cursor?.feed.lastTime(at: revision) ?? currentAt) }
     }
+
+    private struct Reader { weak var inbox: Inbox? }
 
     private let tree: ClusterClient<Tree>
     private let selection: TreeSelection
@@ -41,6 +49,37 @@ public final class TreeProjection<Value: Sendable>: Sendable {
 
     /// The revision that it shows. While only other paths change, it follows about once a second.
     public var revision: Int64 { state.withLock { $0.revision } }
+
+    /// The table has every change that is older than this. The leader confirms that every five to ten seconds, so an age
+    /// above fifteen seconds means that the projection is cut off or behind.
+    public var age: Duration {
+        state.withLock { state in
+            state.updateAge()
+            return .now - state.currentAt
+        }
+    }
+
+    /// The values that it has now, and then what changes. A slow loop gets the changes of a path as one. After a compaction
+    /// all paths count as changed.
+    ///
+    /// The sequence ends with the projection, when its task is cancelled, and at a graceful shutdown.
+    public var changes: Changes { Changes(projection: self) }
+
+    func makeInbox() -> Inbox {
+        let inbox = Inbox()
+        state.withLock { state in
+            inbox.add(state.values.map { Change(path: $0.key, old: nil, new: $0.value) }, isLast: state.isOver)
+            state.readers = state.readers.filter { $0.inbox != nil } + [Reader(inbox: inbox)]
+        }
+        return inbox
+    }
+
+    fileprivate func end() {
+        state.withLock { state in
+            state.isOver = true
+            for reader in state.readers { reader.inbox?.add([], isLast: true) }
+        }
+    }
 
     /// Waits until it shows a revision or a later one, such as the one that a put has returned.
     ///
@@ -69,11 +108,13 @@ public final class TreeProjection<Value: Sendable>: Sendable {
 
     /// Replaces the table with a new listing.
     fileprivate func load(_ timeout: Duration?) async throws -> WatchCursor {
+        let start = ContinuousClock.now
         let origin = try await WatchOrigin(of: tree, timeout)
         var pages = TreePages(of: tree, selection)
         var updates: Updates = []
         while let page = try await pages.next(timeout) { updates += page.items.map { ($0.path, decode($0)) } }
         show(updates, at: pages.revision, replacingAll: true)
+        state.withLock { $0.currentAt = start }
         return WatchCursor(origin, selection, from: Tree.Position(revision: pages.revision + 1), wantsProgress: true)
     }
 
@@ -108,8 +149,13 @@ public final class TreeProjection<Value: Sendable>: Sendable {
 
     private func show(_ updates: Updates, at revision: Int64, replacingAll: Bool = false) {
         let waiters = state.withLock { state in
-            if replacingAll { (state.values, state.unreadable) = ([:], [:]) }
-            for (path, value) in updates {
+            if replacingAll { state.unreadable = [:] }
+            let removals: Updates = replacingAll ? state.values.keys.map { ($0, nil) } : []
+            var changes: [Change] = []
+            for (path, value) in removals + updates {
+                if !state.readers.isEmpty {
+                    changes.append(Change(path: path, old: state.values[path], new: try? value?.get()))
+                }
                 switch value {
                 case .success(let value)?: (state.values[path], state.unreadable[path]) = (value, nil)
                 case .failure(let error)?: (state.values[path], state.unreadable[path]) = (nil, error)
@@ -117,6 +163,8 @@ public final class TreeProjection<Value: Sendable>: Sendable {
                 }
             }
             state.revision = revision
+            state.updateAge()
+            for reader in state.readers where !changes.isEmpty { reader.inbox?.add(changes) }
             return Array(state.waiters.values)
         }
         for waiter in waiters { waiter.raise() }
@@ -147,6 +195,7 @@ extension ClusterClient where Machine == Tree {
         let projection = TreeProjection(
             of: try await WatchOrigin(of: self, timeout).tree, try TreeSelection(pattern), transform)
         let cursor = try await projection.load(timeout)
+        defer { projection.end() }
         return try await withThrowingTaskGroup(of: Output?.self) { group in
             group.addTask {
                 do { try await projection.follow(cursor) } catch  where Task.isCancelled { return nil }

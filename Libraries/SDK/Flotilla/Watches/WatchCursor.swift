@@ -2,19 +2,22 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// A place in the changes of a selection, for one task. It leaves its hub when it is released.
+/// A place in the changes of a selection, for one task. It leaves its feed when it is released.
 final class WatchCursor: Sendable {
     private let origin: WatchOrigin
     private let selection: TreeSelection
     private let signal = Signal()
-    private let watch: HubWatch
+    private let watch: FeedSubscription
 
     /// - Parameter wantsProgress: whether it also gets empty pages, when only other keys have changed.
     init(_ origin: WatchOrigin, _ selection: TreeSelection, from start: Tree.Position, wantsProgress: Bool) {
         self.origin = origin
         self.selection = selection
-        watch = HubWatch(origin, selection.ranges, from: start, wantsProgress: wantsProgress, wake: signal.raise)
+        watch = FeedSubscription(
+            origin, selection.ranges, from: start, wantsProgress: wantsProgress, wake: signal.raise)
     }
+
+    var feed: ChangeFeed { watch.feed }
 
     func leave() { watch.leave() }
 

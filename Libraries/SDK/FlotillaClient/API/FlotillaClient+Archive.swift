@@ -2,6 +2,7 @@ import FlotillaWire
 import NIOCore
 
 /// The name and identity of a server, and the address of its node.
+@_documentation(visibility: internal)
 public struct ServerPlace: Hashable, Sendable {
     public var id: ServerID
     /// The identity of its storage.
@@ -24,6 +25,7 @@ extension FlotillaClient {
     ///   - number: `SnapshotAnnouncements.number` of the last call; 0 for the first one.
     ///   - patience: how long to wait, a minute at most. If there was no snapshot, the result has none.
     /// - Throws: `FlotillaError`, for example `unreachable`, or `unsupported` from a node of an older release.
+    @_documentation(visibility: internal)
     public func snapshotsTaken(
         at address: NodeAddress, since number: UInt64, patience: Duration
     ) async throws -> SnapshotAnnouncements {
@@ -41,6 +43,7 @@ extension FlotillaClient {
     /// - Parameter name: the snapshot; `nil` for the newest one.
     /// - Returns: the chunk. Its content is `gone` if the server does not have the snapshot (any more).
     /// - Throws: `FlotillaError`, for example `busy`: try again in a moment.
+    @_documentation(visibility: internal)
     public func readSnapshot(
         _ name: SnapshotName?, at position: SnapshotPosition, of server: ServerPlace, timeout: Duration? = nil
     ) async throws -> SnapshotRead {
@@ -57,6 +60,7 @@ extension FlotillaClient {
     ///   - index: the index of the first entry.
     ///   - patience: how long to wait, a minute at most. If no entry was committed, the result has none.
     /// - Throws: `FlotillaError`.
+    @_documentation(visibility: internal)
     public func readLog(
         from index: LogIndex, of server: ServerPlace, patience: Duration
     ) async throws -> LogRead {
@@ -74,6 +78,7 @@ extension FlotillaClient {
     ///
     /// - Throws: `FlotillaError`, for example `unsupported` if the state machine has no snapshots, or `timeout`: the
     ///   snapshot may still be completed.
+    @_documentation(visibility: internal)
     public func takeSnapshot(of server: ServerPlace, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
         let request = ClientRequest.takeSnapshot(server.uid, timeoutMilliseconds: deadline.millisecondsLeft)
@@ -85,6 +90,7 @@ extension FlotillaClient {
     /// (`restorePart`) and for log entries (`restoreEntries`).
     ///
     /// - Throws: `FlotillaError`, for example `clusterExists` or `unknownMachine`.
+    @_documentation(visibility: internal)
     public func restoreServer(
         _ request: ArchiveRequest.RestoreServer, at address: NodeAddress, timeout: Duration? = nil
     ) async throws {
@@ -100,6 +106,7 @@ extension FlotillaClient {
     /// - Returns: where the next chunk must begin; `nil` once the server has the whole snapshot and has restored its
     ///   state machine.
     /// - Throws: `FlotillaError`, for example `busy`: send the same chunk again in a moment.
+    @_documentation(visibility: internal)
     public func restorePart(
         _ content: SnapshotPart.Content, at position: SnapshotPosition, of name: SnapshotName, to server: ServerPlace,
         timeout: Duration? = nil
@@ -116,6 +123,7 @@ extension FlotillaClient {
     ///
     /// - Parameter entries: encoded entries back to back, with consecutive indexes and terms that don't fall.
     /// - Throws: `FlotillaError`, for example `halted` if the state machine fails, or `busy`: no entry was accepted.
+    @_documentation(visibility: internal)
     public func restoreEntries(
         _ entries: ByteBuffer, to server: ServerPlace, timeout: Duration? = nil
     ) async throws {

@@ -17,6 +17,7 @@ extension FlotillaClient {
     /// - Throws: `FlotillaError` with `clusterExists` if a node holds the name; `refused` if the fleet has too few nodes;
     ///   `unreachable` if a cluster of the name exists on nodes that are silent, or if the catalogue of names does not
     ///   answer. Otherwise as the call that names the nodes.
+    @_documentation(visibility: internal)
     public func startCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), size: Int, timeout: Duration? = nil
     ) async throws -> ClusterStarted {

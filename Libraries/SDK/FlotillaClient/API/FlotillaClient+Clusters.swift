@@ -17,6 +17,7 @@ extension FlotillaClient {
     ///   of the nodes is up: the node then deletes the members that it can reach. With `outcomeUnknown` the cluster may be
     ///   running.
     ///   `CancellationError` if the task is cancelled before a node may have started it.
+    @_documentation(visibility: internal)
     public func startCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), nodes: [NodeName],
         timeout: Duration? = nil
@@ -105,6 +106,7 @@ extension FlotillaClient {
     ///
     /// - Returns: the leader, and the members that are running. The others start the missing ones later.
     /// - Throws: as `startCluster`; also `noLeader` if the members run, but none was elected in time.
+    @_documentation(visibility: internal)
     public func startOrRestartCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), nodes: [NodeName],
         timeout: Duration? = nil

@@ -26,6 +26,7 @@ extension FlotillaClient {
     /// - Throws: `FlotillaError` with `alreadyStarted` if a server with this identity is running there, `notNew` if one
     ///   existed before, `clusterExists` if another cluster has the name, `unknownMachine`, `invalidArgument`, or
     ///   `unreachable` if a node is unknown.
+    @_documentation(visibility: internal)
     public func startServer(
         on node: NodeName, of cluster: ClusterID, named name: ClusterName, machine: String,
         settings: ByteBuffer = ByteBuffer(), members: [ClientRequest.StartServer.Member], timeout: Duration? = nil

@@ -14,6 +14,7 @@ import NIOCore
 ///
 /// A `Store` value gives access to the store through one of its nodes. Its client looks for the store only there and at the
 /// members, since a store that the node is about to join has the same name. It finds other clusters on all nodes.
+@_documentation(visibility: internal)
 public struct Store: Sendable {
     /// The client that it uses, also for commands and queries to the store's cluster.
     public let client: FlotillaClient

@@ -215,6 +215,7 @@ extension ClientCore {
             }
         }
         flush(clusters)
+        if link.isRefused { failAllIfRefused() }
         checkReachableWaiters()
         endTurn()
     }

@@ -143,7 +143,8 @@ extension ClientCore {
         reachableWaiters.removeAll { $0.deadline <= now || isHopeless }
         let reasons = silentNodes.map(\.description).joined(separator: "; ")
         for waiter in expired {
-            waiter.complete(.failure(FlotillaError(.unreachable, "no node could be reached: \(reasons)")))
+            waiter.complete(
+                .failure(refusalByAllNodes ?? FlotillaError(.unreachable, "no node could be reached: \(reasons)")))
         }
     }
 

@@ -185,14 +185,6 @@ extension ClientResponse {
 }
 
 extension FlotillaError {
-    /// Whether a request that can be repeated without harm may succeed later or at another node.
-    var isWorthRetrying: Bool {
-        switch code {
-        case .notLeader, .noLeader, .transferring, .busy, .unknownServer, .unreachable, .outcomeUnknown: true
-        default: false
-        }
-    }
-
     /// The error for a request that changes something. After a timeout it is unknown whether the node has carried it
     /// out.
     var treatingTimeoutAsUnknown: FlotillaError {

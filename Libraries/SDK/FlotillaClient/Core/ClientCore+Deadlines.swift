@@ -105,7 +105,8 @@ extension ClientCore {
     func reasonWithoutLeader(_ cluster: ClusterRoute) -> FlotillaError {
         guard links.contains(where: { $0.connection != nil }) else {
             let reasons = silentNodes.map(\.description).joined(separator: "; ")
-            return FlotillaError(.unreachable, "no node could be reached before the deadline: \(reasons)")
+            return refusalByAllNodes
+                ?? FlotillaError(.unreachable, "no node could be reached before the deadline: \(reasons)")
         }
         if let node = cluster.node, cluster.located != nil {
             return FlotillaError(.unreachable, "\(cluster.name)@\(node) could not be reached before the deadline")

@@ -197,7 +197,7 @@ extension ClientCore {
     }
 
     /// Fails everything that waits for a cluster.
-    private func fail(_ cluster: ClusterRoute, _ error: FlotillaError) {
+    func fail(_ cluster: ClusterRoute, _ error: FlotillaError) {
         cluster.addressesWithoutMember = []
         cluster.addressesRefusing = []
         cluster.asksAllNodes = false

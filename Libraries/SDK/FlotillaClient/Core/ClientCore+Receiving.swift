@@ -159,13 +159,3 @@ extension SessionEvents {
         try self.init(from: &reader)
     }
 }
-
-extension FlotillaError {
-    /// Whether a command with this error was not applied and never will be, and may succeed elsewhere or later.
-    var isCertainlyNotApplied: Bool {
-        switch code {
-        case .notLeader, .noLeader, .transferring, .busy, .unknownServer, .overwritten, .shuttingDown: true
-        default: false
-        }
-    }
-}

@@ -39,7 +39,7 @@ extension QueueSubscription {
             } catch {
                 // Those who wait are told about the failure. The command is sent again as soon as the queue can be
                 // reached.
-                let isLast = !isWorthRetrying(error)
+                let isLast = (error as? FlotillaError)?.isWorthWaiting != true
                 let sendWaiters = takeSendWaiters(afterFailureOf: pending, isLast: isLast)
                 for waiter in sendWaiters { waiter.resume(throwing: error) }
                 if isLast { return endIfUnused() }
@@ -156,13 +156,6 @@ extension QueueSubscription {
         guard let receiveTask else { return }
         removeFromClient()
         receiveTask.cancel()
-    }
-
-    /// Whether the command may succeed later. If the cluster or the client is gone, the messages end too.
-    private func isWorthRetrying(_ error: any Error) -> Bool {
-        guard let error = error as? FlotillaError else { return false }
-        return ![.unknownCluster, .deleted, .shuttingDown, .malformed, .invalidArgument, .forbidden].contains(
-            error.code)
     }
 
     /// Waits until the queue knows all about the consumers.

@@ -1,4 +1,5 @@
 import ArgumentParser
+import FlotillaClient
 import FlotillaCommandLine
 import FlotillaServing
 import FlotillaText
@@ -53,7 +54,7 @@ struct RunCommand: ControlCommand {
                 passwordFile: settings.text("web-password-file", webPasswordFile), logger: logger)
         let archive = try ArchiveDatabase(path: configuration.database, for: .archiving, keepsReserve: true)
         defer { try? archive.close() }
-        let (counters, newSnapshots) = (ArchiverCounters(), WakeSignal())
+        let (counters, newSnapshots) = (ArchiverCounters(), Signal())
         let archiver = Archiver(
             configuration: configuration, database: archive, counters: counters, newSnapshots: newSnapshots,
             logger: logger)

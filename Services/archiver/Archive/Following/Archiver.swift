@@ -53,7 +53,7 @@ struct Archiver: Service {
     let database: ArchiveDatabase
     let counters: ArchiverCounters
     /// Signalled for each new snapshot in the archive.
-    let newSnapshots: WakeSignal
+    let newSnapshots: Signal
     let logger: Logger
 
     /// Archives until it is told to stop. Nodes that can't be reached are waited for.
@@ -94,7 +94,8 @@ struct Archiver: Service {
         var pause = Duration.seconds(1)
         while true {
             do { return try await FlotillaClient.connect(to: configuration.endpoints, configuration: settings) } catch {
-                guard error.mayPass else { throw error }
+                // The nodes may be about to get their access files.
+                guard error.isOutage || error.code == .forbidden else { throw error }
                 counters.noteFailure(error)
                 logger.warning("no node can be reached: \(error)")
             }
@@ -105,7 +106,9 @@ struct Archiver: Service {
 
     /// Surveys the fleet periodically, and starts a task for each new cluster.
     private func followClusters(of fleet: inout FollowedFleet, _ client: FlotillaClient) async throws {
-        let limiters = (snapshots: NodeLimiters(Self.pullsAtOnce), logs: NodeLimiters(Self.logReadsAtOnce))
+        let limiters = (
+            snapshots: KeyedSemaphores<NodeName>(Self.pullsAtOnce), logs: KeyedSemaphores<NodeName>(Self.logReadsAtOnce)
+        )
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await sweep() }
             while true {
@@ -154,7 +157,7 @@ struct Archiver: Service {
 
     private func follower(
         of cluster: FollowedCluster, _ client: FlotillaClient,
-        _ limiters: (snapshots: NodeLimiters, logs: NodeLimiters)
+        _ limiters: (snapshots: KeyedSemaphores<NodeName>, logs: KeyedSemaphores<NodeName>)
     ) -> ClusterFollower {
         var logger = logger
         logger[metadataKey: "cluster"] = "\(cluster.name)"

@@ -19,7 +19,7 @@ extension ClusterFollower {
         var source: Source?
         var failed: ClusterView?
         var pause = Self.pause
-        while !cluster.wakeSignal.isRetired {
+        while !cluster.isRetired {
             try Task.checkCancellation()
             // A retry keeps the goal of the first attempt: a large snapshot that meets it may be finished by now.
             let latest = cluster.view
@@ -27,7 +27,7 @@ extension ClusterFollower {
             do {
                 let wait = try await archiveSnapshotIfDue(for: view, &schedule, &source)
                 (failed, pause) = (nil, Self.pause)
-                _ = await cluster.wakeSignal.wait(atMost: wait)
+                await cluster.wakeSignal.wait(atMost: wait)
             } catch {
                 try Task.checkCancellation()
                 counters.noteFailure(error)
@@ -146,13 +146,13 @@ extension ClusterFollower {
         let pull = SnapshotPull(
             client: client, server: server, cluster: cluster.name, level: configuration.level,
             spoolDirectory: ArchiveDatabase.directory(of: configuration.database))
-        try await limiters[server.id.node].run {
+        try await limiters[server.id.node].take {
             try Task.checkCancellation()
             let (snapshot, spool) = try await pull.run(including: goal)
             // Another archiver may have been faster.
             guard let number = try await database.writing({ try $0.add(snapshot, spool) }) else { return }
             counters.update { $0.snapshots += 1 }
-            newSnapshots.signal()
+            newSnapshots.raise()
             logger.info(
                 "archived a snapshot",
                 metadata: [

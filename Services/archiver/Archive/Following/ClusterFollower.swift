@@ -14,10 +14,10 @@ struct ClusterFollower: Sendable {
     let configuration: ArchiverConfiguration
     let counters: ArchiverCounters
     /// For reading snapshots, and for reading logs that are behind.
-    let limiters: NodeLimiters
-    let logLimiters: NodeLimiters
+    let limiters: KeyedSemaphores<NodeName>
+    let logLimiters: KeyedSemaphores<NodeName>
     /// Signalled for each new snapshot in the archive.
-    let newSnapshots: WakeSignal
+    let newSnapshots: Signal
     let logger: Logger
 
     /// Archives until it is cancelled, or the cluster is gone.

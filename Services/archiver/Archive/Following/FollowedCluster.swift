@@ -38,9 +38,10 @@ final class FollowedCluster: Sendable {
 
     let id: ClusterID
     let name: ClusterName
-    /// Signalled when a snapshot may be due, and retired when the cluster is gone.
-    let wakeSignal = WakeSignal()
+    /// Raised when a snapshot may be due, or the cluster is gone.
+    let wakeSignal = Signal()
     private let state: Mutex<State>
+    private let retired = Atomic(false)
 
     /// - Parameter archived: what an earlier run has archived. Ages count from that, so a restart does not reset them.
     init(_ view: ClusterView, archived: ArchivedEnd, now: Date = .now) {
@@ -70,7 +71,7 @@ final class FollowedCluster: Sendable {
         }
         for use in givenUp { use.cancel() }
         if archived.snapshot?.includes(view.goal) != true {
-            wakeSignal.signal()
+            wakeSignal.raise()
         } else if let mark = view.mark {
             noteSnapshot(at: mark)
         }
@@ -98,7 +99,7 @@ final class FollowedCluster: Sendable {
     /// Asks for a snapshot before the interval is over.
     func needSnapshot(from index: LogIndex) {
         state.withLock { $0.neededSnapshot = max(index, $0.neededSnapshot ?? .zero) }
-        wakeSignal.signal()
+        wakeSignal.raise()
     }
 
     // MARK: The log
@@ -141,5 +142,13 @@ final class FollowedCluster: Sendable {
             try Task.checkCancellation()
             throw FlotillaError(.unreachable, "\(server.id) does not answer, or has fallen behind")
         }
+    }
+
+    /// Whether the cluster is gone.
+    var isRetired: Bool { retired.load(ordering: .acquiring) }
+
+    func retire() {
+        retired.store(true, ordering: .releasing)
+        wakeSignal.raise()
     }
 }

@@ -129,7 +129,7 @@ struct FollowedFleet {
         guard let cluster = clusters.removeValue(forKey: id) else { return }
         confirmed[id] = nil
         deleted.remove(id)
-        cluster.wakeSignal.retire()
+        cluster.retire()
         guard unseen.remove(id) == nil else { return }
         logger.info(
             "a cluster is gone; what is archived of it stays", metadata: ["cluster": "\(cluster.name)", "id": "\(id)"])

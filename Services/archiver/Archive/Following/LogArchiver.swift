@@ -17,7 +17,7 @@ struct LogArchiver {
     let id: ClusterID
     let level: Int
     /// Limits how many clusters hold long answers of the server's node at a time.
-    let catchingUp: ConcurrencyLimiter
+    let catchingUp: AsyncSemaphore
     /// How many clusters share the memory for collected entries.
     let clusterCount: @Sendable () -> Int
 
@@ -48,7 +48,7 @@ struct LogArchiver {
             noteRead(gathered.last)
             func next() async throws -> Stage { try await step(from: server, stage, &gathered, after: start, archived) }
             do throws(any Error) {
-                stage = try await stage == .level ? next() : catchingUp.run(next)
+                stage = try await stage == .level ? next() : catchingUp.take(next)
             } catch let error as FlotillaError {
                 stage = .ended(.lost(error))
             }

@@ -1,3 +1,4 @@
+import FlotillaClient
 import FlotillaWire
 import Foundation
 import Logging
@@ -17,7 +18,7 @@ actor SnapshotCopier: Service {
     private let command: ShellCommand
     private let logInterval: Duration?
     private let counters: ArchiverCounters
-    private let newSnapshots: WakeSignal
+    private let newSnapshots: Signal
     private let logger: Logger
     /// The snapshot that this process has copied last, by the identity of its cluster.
     private var copied: [String: Int64] = [:]
@@ -33,7 +34,7 @@ actor SnapshotCopier: Service {
     ///   - newSnapshots: signalled when a snapshot has been archived.
     init(
         _ command: String, of database: ArchiveDatabase, at path: String, logInterval: Duration? = nil,
-        counters: ArchiverCounters, newSnapshots: WakeSignal, logger: Logger
+        counters: ArchiverCounters, newSnapshots: Signal, logger: Logger
     ) {
         self.command = ShellCommand(text: command)
         self.database = database
@@ -54,7 +55,7 @@ actor SnapshotCopier: Service {
     private func work() async throws {
         var pause = Self.lookAround
         while true {
-            _ = await newSnapshots.wait(atMost: pause)
+            await newSnapshots.wait(atMost: pause)
             try Task.checkCancellation()
             do {
                 try await copyNewest()

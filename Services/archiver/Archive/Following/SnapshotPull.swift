@@ -125,20 +125,10 @@ struct SnapshotPull {
         while true {
             do {
                 return try await client.readSnapshot(name, at: position, of: server, timeout: .seconds(10))
-            } catch let error as FlotillaError where error.mayPass && ContinuousClock.now < giveUp {
+            } catch let error as FlotillaError where error.isOutage && ContinuousClock.now < giveUp {
                 // A back-off: there is no event to wait for.
                 try await Task.sleep(for: .milliseconds(100))
             }
-        }
-    }
-}
-
-extension FlotillaError {
-    /// Whether the error may be temporary, so that a retry can succeed.
-    var mayPass: Bool {
-        switch code {
-        case .busy, .unreachable, .timeout, .outcomeUnknown, .noLeader, .notLeader, .transferring, .shuttingDown: true
-        default: false
         }
     }
 }

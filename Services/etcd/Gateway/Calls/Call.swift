@@ -5,7 +5,7 @@ import SwiftProtobuf
 
 /// What a running call works with. Its client may read the store.
 struct Call: Sendable {
-    let peer: Peer
+    let caller: EtcdClient
     let link: StoreLink
     let memory: Reservation
 
@@ -13,7 +13,7 @@ struct Call: Sendable {
     ///
     /// - Throws: also the tree's refusal.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
-        try peer.require(.write)
+        try caller.require(.write)
         return try await link.process(command)
     }
 

@@ -15,14 +15,14 @@ final class StoreLink: Sendable {
     let events = EventCache()
     /// Long answers are collected one after the other. Side by side they would fill the buffer before any is whole.
     /// These turns pass on after a second, so a slow client can't keep them.
-    let longRanges: Turns
-    let longRevisions: Turns
+    let longRanges: AsyncSemaphore
+    let longRevisions: AsyncSemaphore
     /// A scan may have a long answer, and the store's other requests wait behind it.
-    private let scans: Turns
+    private let scans: AsyncSemaphore
     /// Scans that need no leader must not wait behind those that wait for one.
-    private let staleScans: Turns
+    private let staleScans: AsyncSemaphore
     /// More commands at a time would gain no speed, and renewals of leases would wait behind them.
-    private let commands: Turns
+    private let commands: AsyncSemaphore
     private let clusterID: UInt64
     private let memberID: UInt64
     private let seen = Mutex(Seen())
@@ -32,9 +32,11 @@ final class StoreLink: Sendable {
         (self.tree, self.own, memberID, clusterID) = (tree, own, own.memberID, max(1, tree.identity?.high ?? 0))
         let loop = tree.client.eventLoop
         (longRanges, longRevisions) = (
-            Turns(2, longest: .seconds(1), on: loop), Turns(1, longest: .seconds(1), on: loop)
+            AsyncSemaphore(2, longest: .seconds(1), on: loop), AsyncSemaphore(1, longest: .seconds(1), on: loop)
         )
-        (scans, staleScans, commands) = (Turns(8, on: loop), Turns(8, on: loop), Turns(256, on: loop))
+        (scans, staleScans, commands) = (
+            AsyncSemaphore(8, on: loop), AsyncSemaphore(8, on: loop), AsyncSemaphore(256, on: loop)
+        )
     }
 
     /// The highest revision that this gateway knows of.
@@ -52,8 +54,9 @@ final class StoreLink: Sendable {
 
     /// - Throws: also the tree's refusal.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
-        let turns: Turns? = if case .keepAlive = command { nil } else { command.mayScan ? scans : commands }
-        let result = try await turns.take(within: RequestLimits.time) { try await tree.process(command) }
+        let semaphore: AsyncSemaphore? =
+            if case .keepAlive = command { nil } else { command.mayScan ? scans : commands }
+        let result = try await semaphore.take(within: RequestLimits.time) { try await tree.process(command) }
         try accept(result.reply, result.index, result.term)
         return result.reply
     }
@@ -100,10 +103,10 @@ final class StoreLink: Sendable {
     }
 }
 
-extension Turns? {
+extension AsyncSemaphore? {
     /// Without turns, the work runs at once.
     fileprivate func take<Value>(within time: Duration, _ work: () async throws -> Value) async throws -> Value {
-        guard let turns = self else { return try await work() }
-        return try await turns.take(within: time, work)
+        guard let semaphore = self else { return try await work() }
+        return try await semaphore.take(within: time, work)
     }
 }

@@ -11,7 +11,7 @@ final class Tenant: Sendable {
     private struct State {
         var link: StoreLink?
         var failure = EtcdError.noLeader
-        var streams: [ObjectIdentifier: (stream: RequestStream, peer: Peer)] = [:]
+        var streams: [ObjectIdentifier: (stream: RequestStream, caller: EtcdClient)] = [:]
         var isStopping = false
         /// Whether the store was linked, and has not turned out to be gone since.
         var isReady = false
@@ -145,10 +145,10 @@ final class Tenant: Sendable {
 
     // MARK: Streams
 
-    func add(_ stream: RequestStream, of peer: Peer) throws {
+    func add(_ stream: RequestStream, of caller: EtcdClient) throws {
         try state.withLock { state in
             if state.isStopping { throw EtcdError.stopped }
-            state.streams[ObjectIdentifier(stream)] = (stream, peer)
+            state.streams[ObjectIdentifier(stream)] = (stream, caller)
         }
     }
 
@@ -159,7 +159,7 @@ final class Tenant: Sendable {
         for open in streams { open.stream.fail(with: .stopped) }
     }
 
-    private var streams: [(stream: RequestStream, peer: Peer)] { state.withLock { Array($0.streams.values) } }
+    private var streams: [(stream: RequestStream, caller: EtcdClient)] { state.withLock { Array($0.streams.values) } }
 
     /// Ends streams whose clients have lost their rights, or need a leader that three queries have not found.
     private func superviseStreams() async {
@@ -167,9 +167,9 @@ final class Tenant: Sendable {
         while (try? await Task.sleep(until: next)) != nil {
             next = .now + .seconds(1)
             if streams.contains(where: \.stream.needsLeader), await !hasLeader() { failures += 1 } else { failures = 0 }
-            for (stream, peer) in streams {
+            for (stream, caller) in streams {
                 if failures >= 3, stream.needsLeader { stream.fail(with: .noLeader) }
-                do { try peer.require(.read) } catch { stream.fail(with: EtcdError(error)) }
+                do { try caller.require(.read) } catch { stream.fail(with: EtcdError(error)) }
             }
         }
     }

@@ -26,7 +26,7 @@ final class GRPCConnection: ChannelInboundHandler {
     /// Reservations bound the memory, so windows are refilled as soon as half is used.
     private static let windowBytes = 4 << 20
 
-    private let peer: Peer
+    private let caller: EtcdClient
     private let executor: LoopExecutor
     private var context: ChannelHandlerContext?
     private var streams: [HTTP2StreamID: Stream] = [:]
@@ -34,9 +34,11 @@ final class GRPCConnection: ChannelInboundHandler {
     private var isFlushPlanned = false
     private var isStopping = false
 
-    private init(_ peer: Peer, on loop: any EventLoop) { (self.peer, executor) = (peer, LoopExecutor(loop)) }
+    private init(_ caller: EtcdClient, on loop: any EventLoop) {
+        (self.caller, executor) = (caller, LoopExecutor(loop))
+    }
 
-    static func add(to channel: any Channel, for peer: Peer) throws {
+    static func add(to channel: any Channel, for caller: EtcdClient) throws {
         var connection = NIOHTTP2Handler.ConnectionConfiguration()
         connection.initialSettings = [
             HTTP2Setting(parameter: .maxConcurrentStreams, value: 16_384),
@@ -54,7 +56,7 @@ final class GRPCConnection: ChannelInboundHandler {
         try channel.pipeline.syncOperations.addHandlers(
             WriteJoiner(),
             NIOHTTP2Handler(mode: .server, connectionConfiguration: connection, streamConfiguration: stream),
-            GRPCConnection(peer, on: channel.eventLoop))
+            GRPCConnection(caller, on: channel.eventLoop))
     }
 
     func handlerAdded(context: ChannelHandlerContext) {
@@ -124,15 +126,15 @@ final class GRPCConnection: ChannelInboundHandler {
             return write(.headers(.init(headers: [":status": isGRPC ? "403" : "415"], endStream: true)), to: id)
         }
         let method = try Method.at(grpcPath: headers.first(name: ":path") ?? "")
-        let memory = try Reservation(of: peer.tenant.meter)
+        let memory = try Reservation(of: caller.tenant.meter)
         let stream = Stream(method, memory)
         streams[id] = stream
         guard method.isStream else { return }
         let requests = RequestStream(needsLeader: headers.first(name: "hasleader") == "true", memory: memory)
         stream.requests = requests
         let sent = Signal()
-        start(stream, id, on: loop) { [peer] connection in
-            try await peer.serve(requests, of: method, memory: memory) { answers in
+        start(stream, id, on: loop) { [caller] connection in
+            try await caller.serve(requests, of: method, memory: memory) { answers in
                 let promise = loop.makePromise(of: Void.self)
                 // If the write fails, the stream has ended, and that cancels this task.
                 promise.futureResult.whenSuccess(sent.raise)
@@ -168,8 +170,8 @@ final class GRPCConnection: ChannelInboundHandler {
         guard stream.partial.readableBytes == 0 else { throw EtcdError(.invalidArgument, "the request is cut off") }
         if let requests = stream.requests { return requests.finish() }
         guard let request = stream.request.take() else { throw EtcdError(.invalidArgument, "the call has no request") }
-        start(stream, id, on: loop) { [peer, method = stream.method, memory = stream.memory] connection in
-            let answer = try await peer.answer(request, to: method, memory: memory)
+        start(stream, id, on: loop) { [caller, method = stream.method, memory = stream.memory] connection in
+            let answer = try await caller.answer(request, to: method, memory: memory)
             connection.value.send([answer], to: id, promise: nil)
         }
     }
@@ -199,14 +201,14 @@ final class GRPCConnection: ChannelInboundHandler {
     }
 
     private func finish(_ id: HTTP2StreamID, with error: EtcdError?) {
-        guard let stream = streams[id] else { return peer.tenant.meter.noteEnd(with: EtcdError(CancellationError())) }
+        guard let stream = streams[id] else { return caller.tenant.meter.noteEnd(with: EtcdError(CancellationError())) }
         guard !exchange(&stream.isAnswered, with: true) else { return }
         stream.task = nil
         writeEnd(of: id, with: error, hasHead: stream.hasHead)
     }
 
     private func writeEnd(of id: HTTP2StreamID, with error: EtcdError?, hasHead: Bool) {
-        peer.tenant.meter.noteEnd(with: error)
+        caller.tenant.meter.noteEnd(with: error)
         var headers = HPACKHeaders.grpcTrailers(for: error)
         if !hasHead { headers.add(contentsOf: exchange(&headers, with: .grpcHead)) }
         write(.headers(.init(headers: headers, endStream: true)), to: id)

@@ -12,10 +12,10 @@ import SwiftProtobuf
 /// Serves HTTP/1.1 on one connection: the calls as JSON, and the pages that etcd has.
 struct JSONResponder: Sendable {
     private static let json = "application/json"
-    private let peer: Peer
+    private let caller: EtcdClient
 
-    static func add(to channel: any Channel, for peer: Peer, logger: Logger) {
-        let responder = Self(peer: peer)
+    static func add(to channel: any Channel, for caller: EtcdClient, logger: Logger) {
+        let responder = Self(caller: caller)
         let server = HTTP1Channel(
             responder: { request, writer, _ in
                 if request.headers[.expect] == "100-continue" {
@@ -45,7 +45,7 @@ struct JSONResponder: Sendable {
             return try await call(method, request)
         } catch {
             let error = EtcdError(error)
-            peer.tenant.meter.noteEnd(with: error)
+            caller.tenant.meter.noteEnd(with: error)
             return .text(error.json, type: Self.json, status: error.status)
         }
     }
@@ -54,18 +54,18 @@ struct JSONResponder: Sendable {
         switch request.uri.path {
         case "/version": return .text(#"{"etcdserver":"\#(Call.etcdVersion)","etcdcluster":"3.5.0"}"#, type: Self.json)
         case "/health":
-            let isHealthy = await peer.tenant.hasLeader()
+            let isHealthy = await caller.tenant.hasLeader()
             return .text(#"{"health":"\#(isHealthy)"}"#, type: Self.json, status: isHealthy ? .ok : .serviceUnavailable)
         case "/metrics":
-            try peer.require(.observe)
-            return .metrics(of: [peer.tenant], for: request)
+            try caller.require(.observe)
+            return .metrics(of: [caller.tenant], for: request)
         default: return nil
         }
     }
 
     private func call(_ method: Method, _ request: Request) async throws -> Response {
-        try peer.require(.read)
-        let memory = try Reservation(of: peer.tenant.meter)
+        try caller.require(.read)
+        let memory = try Reservation(of: caller.tenant.meter)
         var body: [UInt8] = []
         for try await part in request.body {
             guard body.count + part.readableBytes <= RequestLimits.jsonBytes else {
@@ -85,8 +85,8 @@ struct JSONResponder: Sendable {
             return response { try await serve(stream, of: method, memory: memory, to: &$0) }
         }
         guard requests.count == 1 else { throw EtcdError(.invalidArgument, "\(method.name) takes only one request") }
-        let text = try method.json(of: await peer.answer(requests[0], to: method, memory: memory))
-        peer.tenant.meter.noteEnd(with: nil)
+        let text = try method.json(of: await caller.answer(requests[0], to: method, memory: memory))
+        caller.tenant.meter.noteEnd(with: nil)
         return response(length: text.count) { writer in
             // In pieces, so that the reservation lasts until the client has read most of it.
             for start in stride(from: 0, to: text.count, by: 64 << 10) {
@@ -116,7 +116,7 @@ struct JSONResponder: Sendable {
         async let failure: EtcdError? = {
             defer { source.finish() }
             do {
-                try await peer.serve(stream, of: method, memory: memory) { answers in
+                try await caller.serve(stream, of: method, memory: memory) { answers in
                     source.yield(answers)
                     guard await sent.wait() else { throw CancellationError() }
                 }
@@ -130,7 +130,7 @@ struct JSONResponder: Sendable {
                 })
             sent.raise()
         }
-        peer.tenant.meter.noteEnd(with: await failure)
+        caller.tenant.meter.noteEnd(with: await failure)
         if let error = await failure { try await writer.write(ByteBuffer(string: error.jsonInStream)) }
     }
 }

@@ -9,14 +9,17 @@ import Synchronization
 /// are only positions in the history.
 final class WatchStream {
     private final class Watch {
-        let cursor: HubWatch
+        let cursor: FeedSubscription
         let range: Tree.KeyRange
         let byteCount: Int
         let wantsNotices: Bool
-        var events: WatchEvents
+        var events: WatchMessageBuilder
         var hadEvents = false
 
-        init(_ cursor: HubWatch, of range: Tree.KeyRange, _ events: WatchEvents, _ request: WatchCreateRequest) {
+        init(
+            _ cursor: FeedSubscription, of range: Tree.KeyRange, _ events: WatchMessageBuilder,
+            _ request: WatchCreateRequest
+        ) {
             (self.cursor, self.range, self.events, wantsNotices) = (cursor, range, events, request.progressNotify)
             byteCount = 1_024 + 2 * (request.key.count + request.rangeEnd.count)
         }
@@ -41,7 +44,7 @@ final class WatchStream {
     private var nextID: Int64 = 0
     /// The lowest revision that answers the open request for progress.
     private var wantedProgress: Int64?
-    /// The watch that wakes the task whenever the hub moves, while that request is open.
+    /// The watch that wakes the task whenever the dispatcher moves, while that request is open.
     private weak var lookout: Watch?
     private var noticeTimer: Scheduled<Void>?
     private var unsent: [Encoded] = []
@@ -51,7 +54,7 @@ final class WatchStream {
         (self.call, self.requests, self.send) = (call, requests, send)
     }
 
-    private var meter: StoreMeter { call.peer.tenant.meter }
+    private var meter: StoreMeter { call.caller.tenant.meter }
 
     /// Serves until it is cancelled, also after the client's last request.
     func run() async throws {
@@ -104,8 +107,8 @@ final class WatchStream {
         }
         let wake = waker(of: id)
         let watch = Watch(
-            HubWatch(origin, [range], from: Tree.Position(revision: first), wake: wake), of: range,
-            WatchEvents(id: id, request, compactedRevision: origin.compactedRevision), request)
+            FeedSubscription(origin, [range], from: Tree.Position(revision: first), wake: wake), of: range,
+            WatchMessageBuilder(id: id, request, compactedRevision: origin.compactedRevision), request)
         try call.memory.add(watch.byteCount)
         watches[id] = watch
         meter.watches.add(1, ordering: .relaxed)
@@ -150,7 +153,7 @@ final class WatchStream {
     /// Takes one page, or the rest of a long revision, so that the other watches are served too.
     private func advance(_ id: Int64) async throws {
         guard let watch = watches[id] else { return }
-        try await call.peer.backlog.waitForRoom()
+        try await call.caller.backlog.waitForRoom()
         do {
             var page: Tree.ChangePage
             switch try watch.cursor.next() {
@@ -159,14 +162,14 @@ final class WatchStream {
             case .fetch(let request):
                 let reply = try await ask(.changes(request))
                 // Other streams may have fetched at the same time. This one then asks again when there is room.
-                guard call.peer.backlog.hasRoom else { return waker(of: id)() }
+                guard call.caller.backlog.hasRoom else { return waker(of: id)() }
                 page = try watch.cursor.move(past: reply)
             }
             try deliver(page, to: watch)
             if watch.events.waitingBytes > Self.batchBytes {
                 try await call.link.longRevisions.take {
                     let revision = page.next.revision
-                    while page.wholeRevision < revision, call.peer.backlog.hasRoom {
+                    while page.wholeRevision < revision, call.caller.backlog.hasRoom {
                         let request = Tree.ChangeRequest(from: page.next, in: [watch.range])
                         page = try watch.cursor.move(past: await ask(.changes(request)))
                         try deliver(page, to: watch)
@@ -189,7 +192,7 @@ final class WatchStream {
         try call.memory.add(watch.events.waitingBytes - before)
     }
 
-    private func ask(_ query: Tree.Query) async throws -> Tree.Reply {
+    private nonisolated(nonsending) func ask(_ query: Tree.Query) async throws -> Tree.Reply {
         try await persistently { [link = call.link] in try await link.ask(query).answer }
     }
 
@@ -215,7 +218,7 @@ final class WatchStream {
 
     private func planNotices() {
         guard noticeTimer == nil else { return }
-        let interval = call.peer.tenant.settings.progressInterval * Double.random(in: 1...1.1)
+        let interval = call.caller.tenant.settings.progressInterval * Double.random(in: 1...1.1)
         noticeTimer = call.link.tree.client.eventLoop.scheduleTask(in: interval.timeAmount) { [news, requests] in
             news.areNoticesDue.store(true, ordering: .relaxed)
             requests.signal.raise()
@@ -245,7 +248,7 @@ final class WatchStream {
         unsentBytes += message.count
     }
 
-    private func flush() async throws {
+    private nonisolated(nonsending) func flush() async throws {
         guard !unsent.isEmpty else { return }
         unsentBytes = 0
         try await send(exchange(&unsent, with: []))

@@ -3,7 +3,7 @@ import Flotilla
 import SwiftProtobuf
 
 /// Turns the pages of one watch into messages with whole revisions.
-struct WatchEvents {
+struct WatchMessageBuilder {
     private let id: Int64
     private let wantsPuts: Bool
     private let wantsDeletes: Bool

@@ -19,10 +19,10 @@ package struct WatchOrigin: Sendable {
     }
 }
 
-/// One watch in the hub of a client. It never waits for changes, so one task can serve many. It leaves the hub when it is
+/// One watch in the feed of a client. It never waits for changes, so one task can serve many. It leaves the feed when it is
 /// released.
-package final class HubWatch: Sendable {
-    private let shift: WatchDesk.Shift
+package final class FeedSubscription: Sendable {
+    let feed: ChangeFeed
     private let number: Int
 
     /// - Parameters:
@@ -32,26 +32,26 @@ package final class HubWatch: Sendable {
         _ origin: WatchOrigin, _ ranges: [Tree.KeyRange], from start: Tree.Position, wantsProgress: Bool = false,
         wake: @escaping @Sendable () -> Void
     ) {
-        let desk = origin.tree.client.companion("watches of \(origin.tree.name)") { WatchDesk() }
-        (shift, number) = desk.join(origin, wake) { $0.add(ranges, from: start, wantsProgress: wantsProgress) }
+        let current = origin.tree.client.companion("watches of \(origin.tree.name)") { CurrentFeed() }
+        (feed, number) = current.join(origin, wake) { $0.add(ranges, from: start, wantsProgress: wantsProgress) }
     }
 
     deinit { leave() }
 
-    func leave() { shift.remove(number) }
+    func leave() { feed.remove(number) }
 
-    package func next() throws -> WatchHub.Next { try shift.withHub { $0.next(for: number) } }
+    package func next() throws -> ChangeDispatcher.Next { try feed.withDispatcher { $0.next(for: number) } }
 
     /// Moves past the changes that its owner has fetched, and returns them.
     package func move(past reply: Tree.Reply) throws -> Tree.ChangePage {
         guard case .changes(let page) = reply.outcome else { throw Tree.Outcome.unexpected }
-        try shift.withHub { $0.move(number, to: page.next) }
+        try feed.withDispatcher { $0.move(number, to: page.next) }
         return page
     }
 
-    /// See `WatchHub.progress(of:)`.
-    package func progress() throws -> Int64? { try shift.withHub { $0.progress(of: number) } }
+    /// See `ChangeDispatcher.progress(of:)`.
+    package func progress() throws -> Int64? { try feed.withDispatcher { $0.progress(of: number) } }
 
-    /// See `WatchHub.setHurries(_:for:)`.
-    package func setHurries(_ hurries: Bool) { shift.setHurries(hurries, for: number) }
+    /// See `ChangeDispatcher.setHurries(_:for:)`.
+    package func setHurries(_ hurries: Bool) { feed.setHurries(hurries, for: number) }
 }

@@ -1,29 +1,10 @@
 import Flotilla
 import NIOCore
-import NIOPosix
 import Testing
 
 @testable import FlotillaEtcd
 
-struct TurnsTests {
-    @Test func `a turn passes on when its work ends or takes too long`() async throws {
-        let turns = Turns(1, longest: .seconds(1), on: MultiThreadedEventLoopGroup.singleton.next())
-        let start = ContinuousClock.now
-        let second = try await turns.take {
-            let cancelled = Task { try await turns.take { try Task.checkCancellation() } }
-            cancelled.cancel()
-            _ = await cancelled.result
-            return try await turns.take { ContinuousClock.now }
-        }
-        #expect(second - start >= .seconds(1))
-        #expect(try await turns.take(within: .zero) { 1 } == 1)
-    }
-
-    @Test func `a wait for a turn has an end`() async {
-        let turns = Turns(0, on: MultiThreadedEventLoopGroup.singleton.next())
-        await #expect(throws: FlotillaError.self) { try await turns.take(within: .zero) {} }
-    }
-
+struct ScanTests {
     @Test func `each query that may scan needs a turn`() {
         let (key, range) = (Tree.KeyRange(Tree.Key("a")), Tree.KeyRange(prefix: [1]))
         let queries: [Tree.Query] = [

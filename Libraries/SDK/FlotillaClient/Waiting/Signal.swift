@@ -12,4 +12,14 @@ package struct Signal: Sendable {
         for await _ in ends.stream { return true }
         return false
     }
+
+    /// Also returns after some time. If that ends just as the signal is raised, the next wait may return at once too.
+    package func wait(atMost duration: Duration) async {
+        let timer = Task {
+            try await Task.sleep(for: duration)
+            raise()
+        }
+        defer { timer.cancel() }
+        await wait()
+    }
 }

@@ -2,14 +2,15 @@ import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
-import ServiceLifecycle
 
 /// Sends the queries by which a client follows a cluster, through elections and lost connections.
-struct WatchPoller<Machine: StateMachine>: Sendable {
+struct ClusterPoller<Machine: StateMachine>: Sendable {
     private var cluster: ClusterClient<Machine>
     private var pace = WatchPace()
     private let start = ContinuousClock.now
     private var lastIndex = LogIndex.zero
+    /// When the last answer was asked for, if it was a consistent one.
+    private(set) var confirmedAt: ContinuousClock.Instant?
 
     init(of cluster: ClusterClient<Machine>) {
         self.cluster = cluster
@@ -24,10 +25,12 @@ struct WatchPoller<Machine: StateMachine>: Sendable {
         let step = pace.step
         if step.pause > .zero { try await Task.sleep(for: step.pause) }
         do {
+            let sent = ContinuousClock.now
             let result = try await cluster.ask(
                 query, consistency: step.consistency, after: step.after, timeout: WatchPace.patience)
             cluster = try await cluster.pinned()
             lastIndex = result.index
+            confirmedAt = step.consistency == .consistent ? sent : nil
             return result.answer
         } catch let error as FlotillaError where error.isWorthWaiting {
             pace.failed()
@@ -50,34 +53,5 @@ struct WatchPoller<Machine: StateMachine>: Sendable {
             answer = try await ask(query)
             if let answer { return answer }
         }
-    }
-}
-
-extension FlotillaError {
-    /// Whether a call without a deadline retries.
-    var isWorthWaiting: Bool {
-        mayPass && ![.forbidden, .ambiguousName, .tooLarge, .compacted, .refused, .internalError].contains(code)
-    }
-}
-
-/// Repeats a call for as long as its cluster is out of reach.
-package nonisolated(nonsending) func persistently<Value>(
-    _ call: nonisolated(nonsending) () async throws -> Value
-) async throws -> Value {
-    while true {
-        do { return try await call() } catch let error as FlotillaError where error.isWorthWaiting {
-            // A back-off, since some errors come at once.
-            try await Task.sleep(for: .milliseconds(250))
-        }
-    }
-}
-
-/// Runs work, and cancels it at a graceful shutdown. It returns `nil` then.
-func untilGracefulShutdown<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) async throws -> Value?
-{
-    do { return try await cancelWhenGracefulShutdown(work) } catch is CancellationError
-        where Task.isShuttingDownGracefully && !Task.isCancelled
-    {
-        return nil
     }
 }

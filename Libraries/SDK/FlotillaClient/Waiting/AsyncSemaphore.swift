@@ -1,9 +1,10 @@
-import Flotilla
+import FlotillaWire
 import NIOCore
+import NIOPosix
 import Synchronization
 
 /// Lets some tasks work at a time, in the order in which they ask.
-final class Turns: Sendable {
+package final class AsyncSemaphore: Sendable {
     private struct State {
         /// When each turn began, by the number of its task.
         var working: [Int: NIODeadline] = [:]
@@ -20,12 +21,18 @@ final class Turns: Sendable {
     private let state = Mutex(State())
 
     /// - Parameter longest: when a turn passes on although its work has not ended.
-    init(_ count: Int, longest: TimeAmount? = nil, on loop: any EventLoop) {
-        (self.count, self.longest, self.loop) = (count, longest, loop)
+    package init(
+        _ count: Int, longest: TimeAmount? = nil, on loop: any EventLoop = MultiThreadedEventLoopGroup.singleton.any()
+    ) {
+        self.count = count
+        self.longest = longest
+        self.loop = loop
     }
 
     /// - Throws: `FlotillaError` with `timeout` if the turn does not come in time; the work has not begun then.
-    func take<Value>(within time: Duration? = nil, _ work: () async throws -> Value) async throws -> Value {
+    package nonisolated(nonsending) func take<Value>(
+        within time: Duration? = nil, _ work: nonisolated(nonsending) () async throws -> Value
+    ) async throws -> Value {
         let now = loop.now
         let (number, signal): (Int, Signal?) = change { state in
             state.lastAsking += 1

@@ -2,7 +2,7 @@ import Flotilla
 import FlotillaAccess
 
 /// The client of one connection. Both transports run their calls through it.
-final class Peer: Sendable {
+final class EtcdClient: Sendable {
     let tenant: Tenant
     let backlog: Backlog
     /// `nil` without TLS.
@@ -26,7 +26,7 @@ final class Peer: Sendable {
         try require(.read)
         let start = ContinuousClock.now
         defer { tenant.meter.note(duration: .now - start) }
-        let answer = try await handle(Call(peer: self, link: tenant.link(), memory: memory), request)
+        let answer = try await handle(Call(caller: self, link: tenant.link(), memory: memory), request)
         // A write has taken effect by now, so the error must not say that it was refused.
         do { try memory.add(max(0, answer.count - Reservation.callBytes)) } catch { throw EtcdError.timedOut }
         return answer
@@ -41,7 +41,7 @@ final class Peer: Sendable {
         try tenant.add(stream, of: self)
         defer { tenant.remove(stream) }
         try await stream.run { [self] in
-            try await handle(Call(peer: self, link: tenant.link(), memory: memory), stream) { [backlog] answers in
+            try await handle(Call(caller: self, link: tenant.link(), memory: memory), stream) { [backlog] answers in
                 let bytes = answers.reduce(0) { $0 + $1.count }
                 try memory.add(bytes)
                 backlog.add(bytes)

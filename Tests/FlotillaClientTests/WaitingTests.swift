@@ -1,0 +1,56 @@
+import FlotillaClient
+import FlotillaWire
+import NIOCore
+import Testing
+
+@Suite(.timeLimit(.minutes(1))) struct WaitingTests {
+    @Test func `signals that nobody has waited for wake the next task, once`() async {
+        let signal = Signal()
+        signal.raise()
+        signal.raise()
+        #expect(await signal.wait())
+        #expect(await ContinuousClock().measure { await signal.wait(atMost: .milliseconds(20)) } >= .milliseconds(20))
+    }
+
+    @Test func `a signal still wakes a task after waits have run out`() async {
+        let signal = Signal()
+        for _ in 0..<2_000 { await signal.wait(atMost: .zero) }
+        async let isWoken = signal.wait()
+        signal.raise()
+        #expect(await isWoken)
+    }
+
+    @Test func `a cancelled task waits no longer`() async {
+        let task = Task { await Signal().wait() }
+        task.cancel()
+        #expect(await !task.value)
+    }
+
+    @Test func `a turn passes on when its work ends or takes too long`() async throws {
+        let semaphore = AsyncSemaphore(1, longest: .seconds(1))
+        let start = ContinuousClock.now
+        let second = try await semaphore.take {
+            let cancelled = Task { try await semaphore.take { try Task.checkCancellation() } }
+            cancelled.cancel()
+            _ = await cancelled.result
+            return try await semaphore.take { ContinuousClock.now }
+        }
+        #expect(second - start >= .seconds(1))
+        #expect(try await semaphore.take(within: .zero) { 1 } == 1)
+    }
+
+    @Test func `a wait for a turn has an end`() async {
+        let semaphore = AsyncSemaphore(0)
+        await #expect(throws: FlotillaError.self) { try await semaphore.take(within: .zero) {} }
+    }
+
+    @Test func `a key has its own limit, however many others come and go`() async throws {
+        let semaphores = KeyedSemaphores<Int>(2)
+        try await semaphores[0].take {
+            try await semaphores[0].take {
+                for key in 1...100 { try await semaphores[key].take(within: .zero) {} }
+                await #expect(throws: FlotillaError.self) { try await semaphores[0].take(within: .zero) {} }
+            }
+        }
+    }
+}
