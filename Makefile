@@ -2,7 +2,7 @@
 SHELL := /bin/bash
 .SHELLFLAGS := -euo pipefail -c
 .DEFAULT_GOAL := help
-.PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-trees \
+.PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-states bench-trees \
 	benchmarks simulate simulate-coverage models mutants chaos soak page-test compose-test programs package install clean \
 	check api-check docs fleet etcd-clients etcd-messages test-sources test-build test-units test-clocked test-end-to-end \
 	test-deployment test-soak test-etcd test-fleet test-worlds test-pieces test-outside
@@ -192,6 +192,12 @@ bench-neighbours: ## measures a cluster beside a slow machine and floods of requ
 	swift build -c release $(PIECES) --product neighbours
 	.build/pieces/release/neighbours $(FLAGS)
 
+bench-states: ## measures commands during the snapshot of a large CodableMachine, and contended updates (FLAGS=100000: entries)
+	ops/need-packages $(LIBRARIES)
+	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
+	swift build -c release $(PIECES) --product states
+	.build/pieces/release/states $(FLAGS)
+
 bench-trees: ## measures the machine `tree`: puts beside `kv`, watches, memory and long commands
 	ops/need-packages $(LIBRARIES)
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
@@ -207,7 +213,7 @@ models: ## checks the models of protocols in Tests/Models, and that their faulty
 	ops/need-packages spin gcc
 	Tests/scripts/check-models
 
-mutants: ## plants known bugs and shows that the simulator finds every one (FLOTILLA_MUTANT_SEEDS=100)
+mutants: ## plants known bugs and shows that the simulator or a test finds every one (FLOTILLA_MUTANT_SEEDS=100)
 	Tests/scripts/mutants
 
 chaos: ## kills nodes of three under load for ten minutes; nothing acknowledged is lost (FLOTILLA_CHAOS_SECONDS=600)

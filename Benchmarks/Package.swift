@@ -16,6 +16,7 @@ let package = Package(
         .package(name: "flotilla", path: ".."),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
+        .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
     ],
     targets: [
         .target(
@@ -56,5 +57,12 @@ let package = Package(
         .executableTarget(
             name: "creation", dependencies: ["Halls", "ThreeNodes", .product(name: "Flotilla", package: "flotilla")],
             path: "Creation", swiftSettings: swift),
+        .executableTarget(
+            name: "states",
+            dependencies: [
+                "ThreeNodes", .product(name: "Flotilla", package: "flotilla"),
+                .product(name: "FlotillaCoding", package: "flotilla"),
+                .product(name: "HashTreeCollections", package: "swift-collections"),
+            ], path: "States", swiftSettings: swift),
     ]
 )

@@ -11,14 +11,15 @@ import Logging
 package struct ThreeNodes: Sendable {
     package let client: FlotillaClient
     package let addresses: [NodeAddress]
+    package let nodes: [FlotillaNode]
     private let directory: String
     private let running: [Task<Void, any Error>]
 
     /// - Parameter directory: must be on a real disk, and is removed in the end.
     package static func run<Value: Sendable>(
-        in directory: String, _ body: @Sendable (ThreeNodes) async throws -> Value
+        in directory: String, machines: MachineRegistry = .shipped, _ body: @Sendable (ThreeNodes) async throws -> Value
     ) async throws -> Value {
-        let nodes = try await ThreeNodes(in: directory)
+        let nodes = try await ThreeNodes(in: directory, machines)
         do {
             let value = try await body(nodes)
             try await nodes.end()
@@ -30,8 +31,8 @@ package struct ThreeNodes: Sendable {
         }
     }
 
-    private init(in directory: String) async throws {
-        var machines = MachineRegistry.shipped
+    private init(in directory: String, _ machines: MachineRegistry) async throws {
+        var machines = machines
         machines.register(HallByHand.self, as: "by-hand")
         machines.register(CodableHall.self, as: "codable")
         machines.register(SlowMachine.self, as: "slow")
@@ -39,15 +40,18 @@ package struct ThreeNodes: Sendable {
         var logger = Logger(label: "benchmark")
         logger.logLevel = .warning
         var running: [Task<Void, any Error>] = []
+        var nodes: [FlotillaNode] = []
         var addresses: [NodeAddress] = []
         for name in try Self.names() {
             let configuration = NodeConfiguration(
                 name: name, listen: NodeAddress(host: "127.0.0.1", port: 0), dataDirectory: "\(directory)/\(name)")
             let node = FlotillaNode(configuration: configuration, machines: machines, logger: logger)
+            nodes.append(node)
             running.append(Task { try await node.run() })
             addresses.append(try await node.address())
         }
         self.directory = directory
+        self.nodes = nodes
         self.running = running
         self.addresses = addresses
         client = try await FlotillaClient.connect(to: addresses)
