@@ -10,8 +10,8 @@ import Testing
         "StateMachines/FlotillaMachines", "StateMachines/FlotillaCoding", "Node/FlotillaKernel", "Protocol/FlotillaDNS",
         "Protocol/FlotillaSecurity", "Node/FlotillaNode", "Node/FlotillaSimulation", "StateMachines/FlotillaTesting",
         "SDK/FlotillaClient", "SDK/FlotillaStore", "SDK/Flotilla", "SDK/FlotillaEmbedded",
-        // The highest, as only a program may choose its conformances.
-        "StateMachines/FlotillaFoundation",
+        // The highest, as only a program may choose their conformances.
+        "StateMachines/FlotillaFoundation", "StateMachines/FlotillaResult",
     ]
     private static let libraries = layers.map { URL(filePath: $0).lastPathComponent }
 

@@ -79,14 +79,6 @@ enum Programs {
         return count
     }
 
-    static func runNode(_ logger: Logger) async throws {
-        let configuration = NodeConfiguration(
-            name: try NodeName("n1"), listen: try NodeAddress("app-1:7401"), dataDirectory: "data",
-            peers: [(name: try NodeName("n2"), address: try NodeAddress("app-2:7401"))])
-        let node = FlotillaNode(configuration: configuration, machines: .shipped(and: Usernames.self), logger: logger)
-        try await ServiceGroup(services: [node], gracefulShutdownSignals: [.sigterm], logger: logger).run()
-    }
-
     // MARK: docs/client.md
 
     static func runClient(beside server: some Service, _ logger: Logger) async throws {

@@ -37,6 +37,7 @@ enum TreePage {
         // A table in this process that follows the tree. Reading it takes no round trip.
         try await tree.withProjection(of: "/routes/**", as: Route.self) { routes in
             print(routes["/routes/home"]?.target ?? "none")
+            for await changes in routes.changes { print(changes.map(\.path), routes.age) }
         }
 
         // One of all processes that run this gets each change.

@@ -11,8 +11,8 @@ struct SeatsNodeTests {
         try await LocalCluster.with(3, program: "SeatsNode") { cluster in
             let (anna, ben) = (try await cluster.client(), try await cluster.client())
             let name = try ClusterName("hall")
-            _ = try await anna.startCluster(name, machine: "seats", nodes: cluster.names)
             let hers = anna.cluster(name, of: Seats.self)
+            _ = try await eventually("the store") { try? await hers.leader() }
             let his = ben.cluster(name, of: Seats.self)
             #expect(try await hers.process(.hold("A1")).reply == .done)
             #expect(try await his.process(.hold("A1")).reply == .refused)

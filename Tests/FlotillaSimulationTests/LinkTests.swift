@@ -34,8 +34,8 @@ struct LinkTests {
     }
 
     private func canLead(nodes: Int, _ reaches: Reach) -> Bool {
-        (0..<nodes).contains { hub in
-            let both = (0..<nodes).filter { $0 == hub || (reaches(hub, $0) && reaches($0, hub)) }
+        (0..<nodes).contains { dispatcher in
+            let both = (0..<nodes).filter { $0 == dispatcher || (reaches(dispatcher, $0) && reaches($0, dispatcher)) }
             return both.count > nodes / 2
         }
     }

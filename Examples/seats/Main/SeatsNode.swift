@@ -1,13 +1,11 @@
-import FlotillaMachine
-import FlotillaNode
-import FlotillaWire
+import FlotillaEmbedded
 import Foundation
 import Logging
 import Seats
 import ServiceLifecycle
 import UnixSignals
 
-/// A node that has the machine `seats`, and no other.
+/// A node of the store `hall`, which runs the machine `Seats`.
 ///
 ///     seats-node NAME HOST:PORT DIRECTORY [PEER=HOST:PORT …]
 @main
@@ -30,15 +28,18 @@ struct SeatsNode {
             let parts = peer.split(separator: "=", maxSplits: 1).map(String.init)
             return (name: try NodeName(parts[0]), address: try NodeAddress(parts.last ?? ""))
         }
-        let configuration = NodeConfiguration(
-            name: try NodeName(name), listen: try NodeAddress(address), dataDirectory: directory, peers: peers)
-        var machines = MachineRegistry()
-        machines.register(Seats.self, as: "seats")
-        let node = FlotillaNode(configuration: configuration, machines: machines) { address in
-            FileHandle.standardOutput.write(Data("ready \(name) \(address)\n".utf8))
-        }
+        let nodeName = try NodeName(name)
+        let store = try StoreService(
+            at: address, among: [address] + peers.filter { $0.name != nodeName }.map(\.address.description),
+            in: directory, id: "hall", of: Seats.self,
+            configure: { node in
+                node.name = nodeName
+                node.peers = peers
+            })
         let services = ServiceGroup(
-            services: [node], gracefulShutdownSignals: [.sigterm, .sigint], logger: node.logger)
-        try await services.run()
+            services: [store], gracefulShutdownSignals: [.sigterm, .sigint], logger: store.node.logger)
+        async let running: Void = services.run()
+        FileHandle.standardOutput.write(Data("ready \(name) \(try await store.address())\n".utf8))
+        try await running
     }
 }
