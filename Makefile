@@ -8,7 +8,7 @@ SHELL := /bin/bash
 	test-deployment test-soak test-etcd test-fleet test-worlds test-pieces test-outside
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
-	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/ThreeNodes
+	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/States Benchmarks/ThreeNodes
 SEEDS ?= 1..10000
 WORLDS ?= 300
 # Where `make install` puts things; DESTDIR stands for the root of the system.

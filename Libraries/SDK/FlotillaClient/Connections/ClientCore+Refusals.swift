@@ -4,6 +4,8 @@ import FlotillaWire
 extension ClientCore {
     /// The error for all calls, if each node that can be reached refuses the client.
     var refusalByAllNodes: FlotillaError? {
+        // Without a certificate it has no rights to lose. Nodes that want one are `unreachable` for it.
+        guard security != nil else { return nil }
         // A node may have another access file than the others, at least for a moment.
         guard links.contains(where: { $0.isRefused && $0.lastError?.code == .forbidden }), hasTriedAllEndpoints,
             links.allSatisfy({ $0.connection == nil && ($0.attempt == nil || $0.failedAt != nil) })
