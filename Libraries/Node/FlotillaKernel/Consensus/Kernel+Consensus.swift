@@ -86,7 +86,7 @@ extension Kernel {
     }
 
     func send(_ message: ConsensusMessage, from server: HostedServer, to uid: ServerUID) {
-        guard let link = server.peer(of: uid)?.link else { return }
+        guard let peer = server.peer(of: uid), let link = peer.link else { return }
         let address = ConsensusAddress(cluster: server.clusterID, sender: server.uid, target: uid)
         if case .appendEntries(let append) = message, append.count > 0 {
             server.counters.appendsSent += 1
@@ -102,6 +102,7 @@ extension Kernel {
                 next = run.last.next
             }
         } else {
+            if case .voteRequest(let request) = message, !peer.votes.admit(request, to: uid, peer.pings) { return }
             link.write { message.encodeFrame(to: address, into: &$0) }
         }
         markDirty(link)
@@ -138,6 +139,7 @@ extension Kernel {
             if case .appendReply = message {
                 acknowledge(by: server) { $0.step(message, from: address.sender, now: now, actions: &$1) }
             } else {
+                if case .voteReply = message { peer.votes.answered(by: address.sender) }
                 step(server) { $0.step(message, from: address.sender, now: now, actions: &$1) }
             }
             return

@@ -10,6 +10,7 @@ extension Kernel {
     func establish(_ link: Link, of peer: Peer) {
         peer.link = link
         peer.listed.removeAll()
+        peer.votes = VotesInFlight()
         peer.isLeaving = false
         peer.wasTried = true
         peer.dialFailures = 0
@@ -219,6 +220,7 @@ extension Kernel {
 
     private func sendPing(to peer: Peer, on link: Link) {
         peer.nextPing = now + configuration.pingInterval
+        peer.votes.forgetPassed(peer.pings)
         let next = peer.pings.next()
         write(.ping(ping(for: peer, sequence: next.ping)), to: link)
         if let sequence = next.pong { write(.pong(ping(for: peer, sequence: sequence)), to: link) }

@@ -43,6 +43,7 @@ final class Peer {
     var lastAnswer: Instant
     var nextPing: Instant
     var pings = PingExchange()
+    var votes = VotesInFlight()
 
     // MARK: Bulk data
 
