@@ -2,6 +2,7 @@ import FlotillaCoding
 import FlotillaMachine
 import FlotillaTesting
 import FlotillaWire
+import HashTreeCollections
 import Testing
 
 /// Timers that follow from the state.
@@ -82,5 +83,29 @@ import Testing
         try cluster.process(Dictionary(uniqueKeysWithValues: (1...40).map { ("\($0)", 100) }))
         try cluster.advance(by: .seconds(16))
         #expect(Set(try cluster.query(Nothing())) == [97, 98])
+    }
+
+    private struct Alarm<Table: Codable & Sendable & ExpressibleByDictionaryLiteral>: CodableMachine
+    where Table.Key == String, Table.Value == LeaderTime {
+        var deadlines: Table?
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ command: Int, at context: ApplyContext, effects: inout Effects) {
+            deadlines = ["a": context.time] as Table
+        }
+        mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
+            deadlines = nil
+        }
+        func answer(_ query: Nothing, at context: QueryContext) -> Bool { deadlines as Table? == nil }
+    }
+
+    @Test func `the field may be optional, and a TreeDictionary`() throws {
+        func fires<Table>(_ type: Alarm<Table>.Type) throws -> Bool {
+            let cluster = try TestCluster(of: type)
+            try cluster.process(0)
+            try cluster.advance(by: .seconds(3))
+            return try cluster.query(Nothing())
+        }
+        #expect(try fires(Alarm<[String: LeaderTime]>.self))
+        #expect(try fires(Alarm<TreeDictionary<String, LeaderTime>>.self))
     }
 }

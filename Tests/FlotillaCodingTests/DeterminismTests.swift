@@ -115,4 +115,19 @@ import Testing
         #expect(bytes(of: Box(value: TreeDictionary(uniqueKeysWithValues: pairs))) == bytes(of: Box(value: pairs)))
         #expect(bytes(of: Box(value: TreeSet(1...100))) == bytes(of: Box(value: Set(1...100))))
     }
+
+    private struct Shared: CodableMachine {
+        /// Unchecked, since that is the mistake.
+        final class Account: Codable, @unchecked Sendable { var balance = 0 }
+        var account = Account()
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ amount: Int, at context: ApplyContext, effects: inout Effects) {
+            account.balance += amount
+        }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int { 0 }
+    }
+
+    @Test func `an object in the state is found`() throws {
+        expectError(naming: "`account.balance`", "class") { try TestCluster(of: Shared.self).process(1) }
+    }
 }

@@ -47,6 +47,31 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { 0 }
     }
 
+    /// The new field does not start as `nil`.
+    private struct TaggedTill: CodableMachine {
+        var balance = 0
+        var tags: [String]? = []
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ command: Till.Command, at context: ApplyContext, effects: inout Effects) {
+            if case .pay(_, let amount) = command { balance += amount }
+        }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int { 0 }
+    }
+
+    private struct Echo: CodableMachine {
+
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ number: Int, at context: ApplyContext, effects: inout Effects) -> Int { number }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int { 0 }
+    }
+
+    private struct LoudEcho: CodableMachine {
+
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ number: Int, at context: ApplyContext, effects: inout Effects) -> Int { 2 * number }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int { 0 }
+    }
+
     private func paid() throws -> TestCluster<Till> {
         let cluster = try TestCluster(of: Till.self)
         try cluster.process(.pay("anna", amount: 1_000))
@@ -86,5 +111,17 @@ import Testing
         expectError(naming: "pay(", "`balance` is 1000 against 999", "version") {
             _ = try paid().upgrade(to: GreedyTill.self)
         }
+    }
+
+    @Test func `a new field with a first value is found behind a snapshot`() throws {
+        let cluster = try paid()
+        try cluster.takeSnapshot()
+        expectError(naming: "`tags`", "start as nil") { _ = try cluster.upgrade(to: TaggedTill.self) }
+    }
+
+    @Test func `another reply to an old command is found`() throws {
+        let cluster = try TestCluster(of: Echo.self)
+        try cluster.process(2)
+        expectError(naming: "replies (2 against 4)") { _ = try cluster.upgrade(to: LoudEcho.self) }
     }
 }

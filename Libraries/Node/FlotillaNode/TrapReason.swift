@@ -18,6 +18,6 @@ enum TrapReason {
         var offset: UInt = 0
         guard let file = flotilla_place_of(instruction, &offset) else { return guess }
         return
-            "\(guess). `addr2line -fie \(String(cString: file)) 0x\(String(offset, radix: 16))` names it and its line"
+            "\(guess). `llvm-symbolizer -e \(String(cString: file)) 0x\(String(offset, radix: 16))` names it and its line"
     }
 }

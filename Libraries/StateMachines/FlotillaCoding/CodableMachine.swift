@@ -1,5 +1,6 @@
 import FlotillaMachine
 import FlotillaWire
+import HashTreeCollections
 import NIOCore
 
 /// A state machine that needs no codecs. Its commands and its state are encoded as `Codable` says, and it has snapshots of any
@@ -22,7 +23,7 @@ import NIOCore
 /// `apply` may return nothing. Its reply is then `NoReply`.
 ///
 /// New code must be able to read old logs and snapshots. So never rename a field or a case, never remove any of a command, and
-/// make fields optional that you add later.
+/// make fields optional that you add later. They must start as `nil`.
 public protocol CodableMachine: WholeSnapshotMachine, MachineWithDeadlines, FlotillaCodable
 where Command: FlotillaCodable {
     /// The first version of the machine that has this command; the lowest of `versions` by default. While the cluster runs an
@@ -44,8 +45,15 @@ extension CodableMachine {
     /// `true`, since the encoding is deterministic.
     public static var hasComparableSnapshots: Bool { true }
 
-    /// None.
-    public var deadlines: [String: LeaderTime] { [:] }
+    /// None, unless the machine has a field `deadlines` that is optional or a `TreeDictionary`. The compiler does not take these for
+    /// the requirement.
+    public var deadlines: [String: LeaderTime] {
+        guard let field = Mirror(reflecting: self).descendant("deadlines") else { return [:] }
+        if let tree = field as? TreeDictionary<String, LeaderTime> {
+            return Dictionary(uniqueKeysWithValues: tree.lazy.map { ($0.key, $0.value) })
+        }
+        return field as? [String: LeaderTime] ?? [:]
+    }
 
     public static func introduced(_ command: Command) -> MachineVersion { versions.lowerBound }
 

@@ -11,20 +11,30 @@ import NIOCore
 final class DeterminismCheck: @unchecked Sendable {
     /// What the first member with some code has made of an entry.
     private struct Outcome {
-        var member: String
+        var member = ""
         var reply: ByteBuffer?
         var state: StoredState?
     }
 
     private struct Mistake: Error { var text: String }
 
+    /// The copies of a member's state from before an entry.
+    private struct Twin {
+        var machine: HostedMachine
+        var version: MachineVersion
+        var original: Any?
+        var stored: StoredState
+        /// Is encoded only after the member has applied the entry, as in a background job.
+        var frozen: StateSnapshot?
+    }
+
     private static let causes = "Look for a clock, a random number, a UUID, or the order of a Set or a Dictionary"
     /// Encoding the state after each entry takes quadratic time. So a long test may encode this much for each entry on average.
     private static let bytesPerEntry = 128
 
     var isEnabled = true
-    /// During an upgrade, the code whose states the new code must reach too.
-    var earlierCode: MachineCode?
+    /// All entries so far. Members forget those before their snapshots.
+    private var log: [ByteBuffer] = []
     private var outcomes: [ObjectIdentifier: [LogIndex: Outcome]] = [:]
     private var spareBytes = 256 << 10
     /// Only the first one, since all later ones may follow from it.
@@ -70,6 +80,15 @@ final class DeterminismCheck: @unchecked Sendable {
         return state
     }
 
+    /// Has new code replay the whole log, as a member without a snapshot does. It must do what the old code did.
+    func checkReplay(by code: MachineCode, after old: MachineCode) throws(FlotillaError) {
+        // If members differ already, the replay tells the cause better.
+        let earlier = mistake.take()
+        look { try replay(by: code, after: old) }
+        mistake = mistake ?? earlier
+        try throwIfMistaken()
+    }
+
     private func apply(
         _ entry: ByteBuffer, to machine: HostedMachine, _ code: MachineCode, of member: Int,
         _ version: inout MachineVersion,
@@ -77,22 +96,25 @@ final class DeterminismCheck: @unchecked Sendable {
     ) throws(MachineFailure) -> (index: LogIndex, term: Term) {
         let index = entry.withUnsafeReadableBytes { $0.baseAddress.flatMap(EntryHeader.loadTrusted) }?.index ?? .zero
         let known = outcomes[code.id]?[index]
-        if known == nil { spareBytes += Self.bytesPerEntry }
-        var twin: (machine: HostedMachine, original: Any?, version: MachineVersion)?
+        if index.rawValue == log.count + 1 {
+            log.append(ByteBuffer(bytes: entry.readableBytesView))
+            spareBytes += Self.bytesPerEntry
+        }
+        var twin: Twin?
         look {
             guard known == nil, spareBytes > 0, let state = try StoredState(of: machine) else { return }
             spareBytes -= state.byteCount
-            twin = (try code.restore(state, sessions: machine.sessions), code.state(machine), version)
+            twin = Twin(
+                machine: try code.restore(state, sessions: machine.sessions), version: version,
+                original: code.state(machine), stored: state, frozen: machine.freeze())
         }
         let (last, reply) = try machine.applyKeepingReply(entry, &version, &replies, &effects)
         look { [version] in
             func cause() -> String { code.describe(entry, at: version) }
-            let earlier = earlierCode.flatMap { outcomes[$0.id]?[index]?.state }
-            let needsState = twin != nil || known?.state != nil || earlier != nil
+            let needsState = twin != nil || known?.state != nil
             let own = Outcome(
                 member: "member \(member)", reply: reply, state: needsState ? try StoredState(of: machine) : nil)
             if let twin { try compare(own, with: twin, code, applying: entry, cause) }
-            if let earlier { try compare(own, withEarlier: earlier, code, cause) }
             try record(own, of: machine, code, at: index, cause)
         }
         return last
@@ -119,16 +141,23 @@ final class DeterminismCheck: @unchecked Sendable {
     }
 
     private func compare(
-        _ own: Outcome, with twin: (machine: HostedMachine, original: Any?, version: MachineVersion),
+        _ own: Outcome, with twin: Twin,
         _ code: MachineCode,
         applying entry: ByteBuffer, _ cause: () -> String
     ) throws {
+        let late = Outcome(state: try StoredState(twin.frozen))
+        if let found = try difference(Outcome(state: twin.stored), late, of: twin.machine, code) {
+            throw Mistake(
+                text:
+                    "Two snapshots of \(code.name) from before \(cause()) have \(found). Look for a class in the state, or "
+                    + "an encode(to:) that is not deterministic")
+        }
         let restored = code.state(twin.machine)
         var version = twin.version
         var replies: Replies?
         var effects = Effects()
         let reply = try twin.machine.applyKeepingReply(entry, &version, &replies, &effects).reply
-        let other = Outcome(member: "a copy", reply: reply, state: try StoredState(of: twin.machine))
+        let other = Outcome(reply: reply, state: try StoredState(of: twin.machine))
         guard let found = try difference(own, other, of: twin.machine, code) else { return }
         let lost = ValueDifference.first(between: twin.original, and: restored)
         throw Mistake(
@@ -137,16 +166,36 @@ final class DeterminismCheck: @unchecked Sendable {
                 + (lost.map { "The snapshot had changed the state: \($0)" } ?? Self.causes))
     }
 
-    private func compare(
-        _ own: Outcome, withEarlier state: StoredState, _ code: MachineCode, _ cause: () -> String
-    ) throws {
-        // New code need only read the latest state, which `upgrade` checks.
-        guard let converted = try? code.restore(state) else { return }
-        let old = Outcome(member: "the old code", state: try StoredState(of: converted))
-        guard let found = try difference(old, own, of: converted, code) else { return }
-        throw Mistake(
-            text: "\(code.name) changes what the log means. After \(cause()), the old and the new code have \(found). "
-                + "Add a version, and keep the old behaviour while `context.machineVersion` is below it")
+    private func replay(by code: MachineCode, after old: MachineCode) throws {
+        let machine = try code.make()
+        var version: MachineVersion = 0
+        for entry in log {
+            var replies: Replies?
+            var effects = Effects()
+            // Code may give up old versions and commands, once snapshots have replaced them.
+            guard let (last, reply) = try? machine.applyKeepingReply(entry, &version, &replies, &effects) else {
+                return
+            }
+            guard let earlier = outcomes[old.id]?[last.index] else { continue }
+            // Each code reads what the other has written, so fields that only one of them has make no difference.
+            let converted = try earlier.state.flatMap { try? code.restore($0) }.flatMap(StoredState.init(of:))
+            let own = Outcome(
+                member: "a replay", reply: reply, state: converted == nil ? nil : try StoredState(of: machine))
+            if outcomes[code.id]?[last.index]?.state == nil { outcomes[code.id, default: [:]][last.index] = own }
+            let seen = Outcome(reply: old.reply(reply)?.bytes)
+            guard
+                let found = try difference(Outcome(state: converted), own, of: machine, code)
+                    ?? difference(earlier, seen, of: machine, old)
+            else { continue }
+            let advice =
+                last.index == 1
+                ? "Keep the first state as it was: a new field must start as nil"
+                : "Add a version, and keep the old behaviour while `context.machineVersion` is below it"
+            throw Mistake(
+                text:
+                    "\(code.name) changes what the log means. After \(code.describe(entry, at: version)), the old and the "
+                    + "new code have \(found). \(advice)")
+        }
     }
 
     private func difference(
@@ -177,5 +226,13 @@ extension HostedMachine {
         let start = all?.bytes.readableBytes ?? 0
         let last = try apply(entry, version: &version, replies: &all, effects: &effects)
         return (last, ByteBuffer(bytes: (all?.bytes ?? ByteBuffer()).readableBytesView.dropFirst(start)))
+    }
+}
+
+extension WireCodable {
+    fileprivate var bytes: ByteBuffer {
+        var buffer = ByteBuffer()
+        encode(into: &buffer)
+        return buffer
     }
 }

@@ -11,7 +11,7 @@ struct MachineCode: Sendable {
     let state: @Sendable (HostedMachine) -> Any?
     /// These return `nil` for bytes that they can't read.
     let command: @Sendable (ByteBuffer, MachineVersion) -> Any?
-    let reply: @Sendable (ByteBuffer) -> Any?
+    let reply: @Sendable (ByteBuffer) -> (any WireCodable)?
 
     init<Machine: StateMachine>(_ type: Machine.Type, _ configuration: MachineConfiguration) {
         id = ObjectIdentifier(type)
@@ -25,7 +25,7 @@ struct MachineCode: Sendable {
             var reader = WireReader(bytes)
             return try? Machine.readCommand(from: &reader, at: version)
         }
-        reply = { bytes in (try? [Machine.Reply(wholePiece: bytes)] as [Any])?.first }
+        reply = { bytes in try? Machine.Reply(wholePiece: bytes) as any WireCodable }
     }
 
     func restore(_ state: StoredState, sessions: SessionTable = SessionTable()) throws -> HostedMachine {
@@ -54,8 +54,10 @@ struct StoredState: Equatable {
     private(set) var pieces: [ByteBuffer] = []
 
     /// `nil` if the machine has no snapshots.
-    init?(of machine: HostedMachine) throws {
-        guard let frozen = machine.freeze() else { return nil }
+    init?(of machine: HostedMachine) throws { try self.init(machine.freeze()) }
+
+    init?(_ frozen: StateSnapshot?) throws {
+        guard let frozen else { return nil }
         while let piece = try frozen.next() { pieces.append(piece) }
     }
 

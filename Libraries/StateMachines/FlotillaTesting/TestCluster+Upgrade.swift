@@ -36,12 +36,8 @@ extension TestCluster {
     public func upgrade<Next: StateMachine>(to machine: Next.Type) throws(FlotillaError) -> TestCluster<Next> {
         let old = stage.compareStates()
         try stage.determinism.throwIfMistaken()
-        stage.determinism.earlierCode = old?.code.id == ObjectIdentifier(machine) ? nil : old?.code
-        defer {
-            stage.determinism.earlierCode = nil
-            // The test may go back to the old code.
-            stage.determinism.forgetMistake()
-        }
+        // The test may go back to the old code.
+        defer { stage.determinism.forgetMistake() }
         for member in members {
             stop(member)
             install(machine, on: member)
@@ -51,7 +47,11 @@ extension TestCluster {
         try stage.caller.wait("run version \(Next.versions.upperBound)") {
             stage.world.servers(of: 0).allSatisfy { $0.server.machineVersion == Next.versions.upperBound }
         }
-        if let old { try checkRestore(of: old.state, by: MachineCode(machine, stage.configuration)) }
+        if let old {
+            let code = MachineCode(machine, stage.configuration)
+            try checkRestore(of: old.state, by: code)
+            try stage.determinism.checkReplay(by: code, after: old.code)
+        }
         try stage.determinism.throwIfMistaken()
         return TestCluster<Next>(stage)
     }

@@ -97,12 +97,13 @@ import Testing
         #expect(try sumUpStates(in: fleet) == (goesOn ? 3 : 0))
     }
 
-    @Test(arguments: [(100, 1, 20), (100, 10_240, 80), (1 << 20, 1, 64), (1 << 20, 1_000, 2_000)])
+    @Test(arguments: [(100, 1, 20), (100, 10_240, 300), (1 << 20, 1, 64), (1 << 20, 1_000, 2_000)])
     func `large states and many clusters are compared less often`(bytes: Int, servers: Int, seconds: Int) {
         var schedule = ComparisonSchedule()
         schedule.note(stateBytes: bytes)
         let due = (0...5_000).filter {
-            schedule.isDue(through: 1, snapshotBytes: 0, servers: servers, at: Instant(nanoseconds: 0) + .seconds($0))
+            schedule.isDue(
+                through: 1, snapshotBytes: 0, slot: 0, of: servers, at: Instant(nanoseconds: 0) + .seconds($0))
         }
         #expect(due == [seconds])
     }

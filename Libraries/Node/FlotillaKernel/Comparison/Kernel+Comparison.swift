@@ -120,7 +120,7 @@ extension Kernel {
         let last = server.core.lastIndex
         guard
             server.comparison.schedule.isDue(
-                through: last, snapshotBytes: bytes, servers: servers.runningCount, at: now)
+                through: last, snapshotBytes: bytes, slot: server.slot, of: servers.slotCount, at: now)
         else { return }
         server.comparison.nextState = last
         var announcement = digest(.replies, from: server.applied, nextState: last, of: server)
@@ -150,7 +150,8 @@ extension Kernel {
     /// Freezes the state, as for a snapshot, and starts a background job that computes its checksum.
     private func checksumState(of server: HostedServer) {
         guard server.machine.hasComparableSnapshots, let frozen = server.machine.freeze() else { return }
-        let sessions = server.machine.sessions
+        // Sessions keep replies. Those in a snapshot of an application's earlier release may have fewer fields.
+        let sessions = server.mayTrap ? SessionTable() : server.machine.sessions
         let state = FrozenState(sessions: { sessions.encodedPieces() }, pieces: frozen.next)
         server.comparison.isSumming = true
         start(.sumUp(state), of: server.uid, .sumUp(digest(.state, from: server.applied, of: server)))
