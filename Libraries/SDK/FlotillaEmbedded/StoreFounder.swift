@@ -63,11 +63,11 @@ struct StoreFounder: Sendable {
         }
         guard server != nil || !here.mayHave(id) else { return "what node \(here.node.name) has of it is damaged" }
         let answers = await askOthers()
-        let others = answers.compactMap { try? $0.overview.get() }
+        let others = answers.compactMap { try? $0.state.get() }
         for other in others where other.node.id == here.node.id || other.node.name == here.node.name {
             throw FlotillaError(.invalidArgument, "another address than \(own) leads to a node \(here.node.name) too")
         }
-        let owners = answers.filter { answer in (try? answer.overview.get())?.mayHave(id) ?? false }
+        let owners = answers.filter { answer in (try? answer.state.get())?.mayHaveStore ?? false }
         guard owners.isEmpty else { return try await join(owners.map(\.address), here.node) }
         guard server == nil else { return "no other node has it" }
         let silent = answers.compactMap(\.silence)
@@ -83,7 +83,7 @@ struct StoreFounder: Sendable {
     private func begin(with others: [Answer], _ here: Hello.Node) async throws -> String? {
         var nodes = [here.name]
         for other in others {
-            let name = try other.overview.get().node.name
+            let name = try other.state.get().node.name
             try await client.introduce(here.name, to: name, at: other.address)
             nodes.append(name)
         }
@@ -95,11 +95,11 @@ struct StoreFounder: Sendable {
     /// What a node has said of what it has.
     private struct Answer: Sendable {
         var address: NodeAddress
-        var overview: Result<NodeOverview, FlotillaError>
+        var state: Result<(node: Hello.Node, mayHaveStore: Bool), FlotillaError>
 
         /// Why there is no answer.
         var silence: String? {
-            guard case .failure(let error) = overview else { return nil }
+            guard case .failure(let error) = state else { return nil }
             return error.message.contains("\(address)") ? error.message : "\(address): \(error.message)"
         }
     }
@@ -108,21 +108,30 @@ struct StoreFounder: Sendable {
     private func askOthers() async -> [Answer] {
         await withTaskGroup(of: Answer.self) { group in
             for address in all where address != own {
-                group.addTask { Answer(address: address, overview: await overview(at: address)) }
+                group.addTask { await ask(address) }
             }
             let answers: [Answer] = await group.reduce(into: []) { $0.append($1) }
             return all.compactMap { address in answers.first { $0.address == address } }
         }
     }
 
-    private func overview(at address: NodeAddress) async -> Result<NodeOverview, FlotillaError> {
+    private func ask(_ address: NodeAddress) async -> Answer {
         do {
             // One that is not there is asked again soon.
-            let found = try await withStore(at: address, patience: .seconds(2)) {
-                try await $0.client.overview(at: address)
+            let found = try await withStore(at: address, patience: .seconds(2)) { store in
+                do {
+                    _ = try await store.locallyKnownMembers()
+                    return (node: store.node, mayHaveStore: true)
+                } catch let error as FlotillaError where error.code != .timeout {
+                    // Only the overview shows what is stopped or damaged. With many clusters, it is too long for a slow link.
+                    return (node: store.node, mayHaveStore: try await store.client.overview(at: address).mayHave(id))
+                }
             }
-            return .success(found)
-        } catch { return .failure((error as? FlotillaError) ?? FlotillaError(.unreachable, "\(error)")) }
+            return Answer(address: address, state: .success(found))
+        } catch {
+            return Answer(
+                address: address, state: .failure((error as? FlotillaError) ?? FlotillaError(.unreachable, "\(error)")))
+        }
     }
 
     /// Looks at the store from another node, over connections of its own: what is known of it there holds for nobody else yet.
