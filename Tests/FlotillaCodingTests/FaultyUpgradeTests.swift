@@ -124,4 +124,40 @@ import Testing
         try cluster.process(2)
         expectError(naming: "replies (2 against 4)") { _ = try cluster.upgrade(to: LoudEcho.self) }
     }
+
+    private struct Converting: CodableMachine {
+        static var versions: ClosedRange<MachineVersion> { 0...1 }
+        var sum: Int?
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ step: Int, at context: ApplyContext, effects: inout Effects) { sum? += step }
+        mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) { sum = 0 }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int? { sum }
+    }
+
+    private struct Converted: CodableMachine {
+        static var versions: ClosedRange<MachineVersion> { 1...1 }
+        var sum: Int?
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ step: Int, at context: ApplyContext, effects: inout Effects) { sum = (sum ?? 0) + step }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int? { sum }
+    }
+
+    private struct Doubling: CodableMachine {
+        static var versions: ClosedRange<MachineVersion> { 1...1 }
+        var sum: Int?
+        init(configuration: MachineConfiguration) {}
+        mutating func apply(_ step: Int, at context: ApplyContext, effects: inout Effects) {
+            sum = (sum ?? 0) + 2 * step
+        }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int? { sum }
+    }
+
+    @Test func `code that gives up a version is compared from the next version on`() throws {
+        let cluster = try TestCluster(of: Converting.self)
+        try cluster.takeSnapshot()
+        try cluster.process(3)
+        #expect(try cluster.upgrade(to: Converted.self).query(Nothing()) == 3)
+        _ = try cluster.upgrade(to: Converting.self)
+        expectError(naming: "the command 3", "`sum` is 3 against 6") { _ = try cluster.upgrade(to: Doubling.self) }
+    }
 }

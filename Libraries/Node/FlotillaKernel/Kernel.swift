@@ -257,6 +257,7 @@ public final class Kernel {
     /// Identifies the executable of this process: only members that run the same one are compared. `nil` until it is
     /// known.
     var program: UInt64?
+    var comparisonTurns = ComparisonTurns()
     /// Clusters whose server here was replaced since this start because its state differed from that of a majority.
     var replacedClusters: Set<ClusterID> = []
     /// Says which entries are being applied, so that the next start knows which have crashed the node.

@@ -33,8 +33,8 @@ final class DeterminismCheck: @unchecked Sendable {
     private static let bytesPerEntry = 128
 
     var isEnabled = true
-    /// All entries so far. Members forget those before their snapshots.
-    private var log: [ByteBuffer] = []
+    /// All entries so far, with the version and the sessions before each. Members forget those before their snapshots.
+    private var log: [(entry: ByteBuffer, version: MachineVersion, sessions: SessionTable?)] = []
     private var outcomes: [ObjectIdentifier: [LogIndex: Outcome]] = [:]
     private var spareBytes = 256 << 10
     /// Only the first one, since all later ones may follow from it.
@@ -97,8 +97,8 @@ final class DeterminismCheck: @unchecked Sendable {
         let index = entry.withUnsafeReadableBytes { $0.baseAddress.flatMap(EntryHeader.loadTrusted) }?.index ?? .zero
         let known = outcomes[code.id]?[index]
         if index.rawValue == log.count + 1 {
-            log.append(ByteBuffer(bytes: entry.readableBytesView))
             spareBytes += Self.bytesPerEntry
+            log.append((ByteBuffer(bytes: entry.readableBytesView), version, spareBytes > 0 ? machine.sessions : nil))
         }
         var twin: Twin?
         look {
@@ -167,15 +167,21 @@ final class DeterminismCheck: @unchecked Sendable {
     }
 
     private func replay(by code: MachineCode, after old: MachineCode) throws {
-        let machine = try code.make()
-        var version: MachineVersion = 0
-        for entry in log {
+        var running: HostedMachine? = try code.make()
+        for (position, (entry, before, sessions)) in log.enumerated() {
+            // Code may give up old versions and commands, once snapshots have replaced them. It then goes on from a later state.
+            if running == nil, code.versions.contains(before), let sessions {
+                running = outcomes[old.id]?[LogIndex(UInt64(position))]?.state.flatMap {
+                    try? code.restore($0, sessions: sessions)
+                }
+            }
+            var version = before
             var replies: Replies?
             var effects = Effects()
-            // Code may give up old versions and commands, once snapshots have replaced them.
-            guard let (last, reply) = try? machine.applyKeepingReply(entry, &version, &replies, &effects) else {
-                return
-            }
+            guard let machine = running.take(), code.versions.contains(before) || !old.versions.contains(before),
+                let (last, reply) = try? machine.applyKeepingReply(entry, &version, &replies, &effects)
+            else { continue }
+            running = machine
             guard let earlier = outcomes[old.id]?[last.index] else { continue }
             // Each code reads what the other has written, so fields that only one of them has make no difference.
             let converted = try earlier.state.flatMap { try? code.restore($0) }.flatMap(StoredState.init(of:))

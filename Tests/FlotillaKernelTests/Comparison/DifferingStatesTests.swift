@@ -97,14 +97,42 @@ import Testing
         #expect(try sumUpStates(in: fleet) == (goesOn ? 3 : 0))
     }
 
-    @Test(arguments: [(100, 1, 20), (100, 10_240, 300), (1 << 20, 1, 64), (1 << 20, 1_000, 2_000)])
+    @Test(arguments: [(100, 1, 20), (100, 10_240, 20), (1 << 20, 1, 64), (1 << 20, 1_000, 2_000)])
     func `large states and many clusters are compared less often`(bytes: Int, servers: Int, seconds: Int) {
         var schedule = ComparisonSchedule()
+        var turns = ComparisonTurns()
         schedule.note(stateBytes: bytes)
         let due = (0...5_000).filter {
             schedule.isDue(
-                through: 1, snapshotBytes: 0, slot: 0, of: servers, at: Instant(nanoseconds: 0) + .seconds($0))
+                through: 1, snapshotBytes: 0, servers: servers, &turns, at: Instant(nanoseconds: 0) + .seconds($0))
         }
         #expect(due == [seconds])
+    }
+
+    @Test(arguments: [(10, 5), (10_000, 300)]) func `clusters that are due together take turns`(
+        servers: Int, seconds: Int
+    ) {
+        var turns = ComparisonTurns()
+        let now = Instant(nanoseconds: 1)
+        #expect((0...servers).map { _ in turns.reserve(among: servers, at: now) }.last == now + .seconds(seconds))
+    }
+
+    @Test func `replies are compared again after a member has begun in the middle of a range`() throws {
+        var machines = MachineRegistry()
+        machines.register(Counter.self, as: "own")
+        let fleet = try KernelFleet(2, machines: machines)
+        try fleet.start("c", machine: "own", on: [1, 2])
+        fleet.run(milliseconds: 300)
+        let leader = try #require(fleet.leader(of: "c"))
+        let server = try #require(fleet.server("c", on: leader))
+        server.comparison.replies.end()
+        try server.spoil(with: Counter.Command(amount: 7))
+        var command = ByteBuffer()
+        Counter.Command(amount: 1).encode(into: &command)
+        for differences in [0, 1] as [UInt64] {
+            fleet.client(of: fleet[leader]).submit([command], to: server.uid)
+            fleet.run(milliseconds: 25_000)
+            #expect(server.counters.differences == differences)
+        }
     }
 }

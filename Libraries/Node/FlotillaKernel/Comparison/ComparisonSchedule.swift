@@ -6,14 +6,11 @@ struct ComparisonSchedule {
     private static let leastDelay = Duration.seconds(20)
     /// What all servers of a node together may encode for these comparisons. One server gets a 32nd at most.
     private static let bytesPerSecond = 512 << 10
-    /// The servers of a node take turns at this distance, so that their messages don't come in a burst.
-    private static let turnNanoseconds: UInt64 = 250_000_000
-    /// So a round takes five minutes at most.
-    private static let turnsMax = 1_200
 
     /// The entry that was last named for a comparison.
     private var named = LogIndex.zero
-    private var dueAt: Instant?
+    private var changedAt: Instant?
+    private var turn: Instant?
     /// The length of the state when it was last compared.
     private var stateBytes = 0
 
@@ -21,21 +18,34 @@ struct ComparisonSchedule {
 
     /// Whether to compare after the last entry of the log now. Without new entries it never is.
     ///
-    /// - Parameter slot: the server's place among the node's `servers`.
-    mutating func isDue(through last: LogIndex, snapshotBytes: Int, slot: Int, of servers: Int, at now: Instant) -> Bool
-    {
+    /// - Parameter servers: how many the node has.
+    mutating func isDue(
+        through last: LogIndex, snapshotBytes: Int, servers: Int, _ turns: inout ComparisonTurns, at now: Instant
+    ) -> Bool {
         guard last != named else { return false }
-        guard let dueAt else {
-            let bytes = min(max(stateBytes, snapshotBytes), 1 << 32)
-            let earliest = now + max(Self.leastDelay, .seconds(bytes * max(servers, 32) / Self.bytesPerSecond))
-            let round = UInt64(min(max(servers, 1), Self.turnsMax)) * Self.turnNanoseconds
-            let turn = UInt64(slot) * Self.turnNanoseconds + round
-            self.dueAt = earliest + .nanoseconds((turn - earliest.nanoseconds % round) % round)
-            return false
-        }
-        guard dueAt <= now else { return false }
+        let since = changedAt ?? now
+        changedAt = since
+        let bytes = min(max(stateBytes, snapshotBytes), 1 << 32)
+        let delay = max(Self.leastDelay, .seconds(bytes * max(servers, 32) / Self.bytesPerSecond))
+        if turn == nil, now - since >= delay { turn = turns.reserve(among: servers, at: now) }
+        guard let turn, turn <= now else { return false }
         named = last
-        self.dueAt = nil
+        changedAt = nil
+        self.turn = nil
         return true
+    }
+}
+
+/// Spreads the comparisons of a node's leaders over time, so that their messages don't come in a burst.
+struct ComparisonTurns {
+    private static let distance = Duration.milliseconds(500)
+    private static let longestRound = Duration.seconds(300)
+
+    private var next = Instant(nanoseconds: 0)
+
+    mutating func reserve(among servers: Int, at now: Instant) -> Instant {
+        let turn = max(next, now)
+        next = turn + min(Self.distance, Self.longestRound / max(servers, 1))
+        return turn
     }
 }

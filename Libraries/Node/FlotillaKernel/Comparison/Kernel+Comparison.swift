@@ -51,7 +51,9 @@ extension Kernel {
         let replies = server.comparison.replies
         server.comparison.replies.end()
         // The checksum is comparable only if this member has applied the whole range with one version of the machine.
-        guard replies.first.rawValue == last.rawValue - length + 1, replies.version == server.machineVersion else {
+        let isWhole =
+            replies.first.rawValue == last.rawValue - length + 1 || replies.first == server.comparison.lastState.next
+        guard isWhole, replies.version == server.machineVersion else {
             return
         }
         share(
@@ -120,7 +122,7 @@ extension Kernel {
         let last = server.core.lastIndex
         guard
             server.comparison.schedule.isDue(
-                through: last, snapshotBytes: bytes, slot: server.slot, of: servers.slotCount, at: now)
+                through: last, snapshotBytes: bytes, servers: servers.runningCount, &comparisonTurns, at: now)
         else { return }
         server.comparison.nextState = last
         var announcement = digest(.replies, from: server.applied, nextState: last, of: server)
@@ -145,6 +147,8 @@ extension Kernel {
         let replies = server.comparison.replies
         guard replies.isOpen(after: server.applied), server.applied.rawValue % UInt64(rangeLength) != 0 else { return }
         share(digest(.replies, from: replies.first, checksum: replies.checksum, of: server), of: server)
+        // Members that have begun at different entries, as after snapshots, are comparable from here on.
+        server.comparison.replies.end()
     }
 
     /// Freezes the state, as for a snapshot, and starts a background job that computes its checksum.
