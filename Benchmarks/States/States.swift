@@ -33,30 +33,29 @@ import ThreeNodes
     static func milliseconds(_ time: Duration) -> String { String(format: "%.1f ms", time / .milliseconds(1)) }
 
     static func measure<Storage: Table>(_ storage: Storage.Type, entries: Int) async throws {
-        try await ThreeNodes.run(in: directory, machines: .shipped(and: Accounts<Storage>.self)) { nodes in
+        // The states are compared afterwards. Three nodes that encode them at once would leave no core for the commands.
+        try await ThreeNodes.run(in: directory, machines: .shipped(and: Accounts<Storage>.self), compares: false) {
+            nodes in
             let accounts = try await nodes.client.create("accounts", of: Accounts<Storage>.self)
             for first in stride(from: 0, to: entries, by: 1_000) {
                 try await accounts.process(Array(first..<min(entries, first + 1_000)))
             }
             let writer = Task {
-                var longest = Duration.zero
+                var longest = (command: Duration.zero, apply: Duration.zero)
                 while !Task.isCancelled {
+                    let start = ContinuousClock.now
                     // In a task of its own, so that the end does not cancel it.
-                    longest = max(
-                        longest,
-                        try await ContinuousClock().measure {
-                            _ = try await Task { try await accounts.process([0]) }.value
-                        })
+                    let nanoseconds = try await Task { try await accounts.process([0]).reply }.value
+                    longest = (max(longest.command, .now - start), max(longest.apply, .nanoseconds(nanoseconds)))
                     try? await Task.sleep(for: .milliseconds(5))
                 }
                 return longest
             }
-            let time = try await ContinuousClock().measure {
-                _ = try await accounts.takeSnapshot(timeout: .seconds(120))
-            }
+            _ = try await accounts.takeSnapshot(timeout: .seconds(60))
             writer.cancel()
+            let longest = try await writer.value
             print(
-                "\(storage): snapshot \(milliseconds(time)), longest command meanwhile \(milliseconds(try await writer.value))"
+                "\(storage) during a snapshot: longest apply \(milliseconds(longest.apply)), longest command \(milliseconds(longest.command))"
             )
             var states: Set<ByteBuffer> = []
             for node in nodes.nodes {

@@ -1,4 +1,5 @@
 import FlotillaClient
+import FlotillaKernel
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaNode
@@ -17,9 +18,10 @@ package struct ThreeNodes: Sendable {
 
     /// - Parameter directory: must be on a real disk, and is removed in the end.
     package static func run<Value: Sendable>(
-        in directory: String, machines: MachineRegistry = .shipped, _ body: @Sendable (ThreeNodes) async throws -> Value
+        in directory: String, machines: MachineRegistry = .shipped, compares: Bool = true,
+        _ body: @Sendable (ThreeNodes) async throws -> Value
     ) async throws -> Value {
-        let nodes = try await ThreeNodes(in: directory, machines)
+        let nodes = try await ThreeNodes(in: directory, machines, compares: compares)
         do {
             let value = try await body(nodes)
             try await nodes.end()
@@ -31,7 +33,7 @@ package struct ThreeNodes: Sendable {
         }
     }
 
-    private init(in directory: String, _ machines: MachineRegistry) async throws {
+    private init(in directory: String, _ machines: MachineRegistry, compares: Bool) async throws {
         var machines = machines
         machines.register(HallByHand.self, as: "by-hand")
         machines.register(CodableHall.self, as: "codable")
@@ -43,8 +45,9 @@ package struct ThreeNodes: Sendable {
         var nodes: [FlotillaNode] = []
         var addresses: [NodeAddress] = []
         for name in try Self.names() {
-            let configuration = NodeConfiguration(
+            var configuration = NodeConfiguration(
                 name: name, listen: NodeAddress(host: "127.0.0.1", port: 0), dataDirectory: "\(directory)/\(name)")
+            if !compares { configuration.kernel.comparedEntries = 0 }
             let node = FlotillaNode(configuration: configuration, machines: machines, logger: logger)
             nodes.append(node)
             running.append(Task { try await node.run() })
