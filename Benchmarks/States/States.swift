@@ -47,6 +47,7 @@ import ThreeNodes
                     // In a task of its own, so that the end does not cancel it.
                     let nanoseconds = try await Task { try await accounts.process([0]).reply }.value
                     longest = (max(longest.command, .now - start), max(longest.apply, .nanoseconds(nanoseconds)))
+                    // The pause paces the load. It fails only when the loop is cancelled.
                     try? await Task.sleep(for: .milliseconds(5))
                 }
                 return longest

@@ -63,6 +63,7 @@ struct StoreFounder: Sendable {
         }
         guard server != nil || !here.mayHave(id) else { return "what node \(here.node.name) has of it is damaged" }
         let answers = await askOthers()
+        // Nodes that have not answered count as `silent` below, and keep a new store from starting.
         let others = answers.compactMap { try? $0.state.get() }
         for other in others where other.node.id == here.node.id || other.node.name == here.node.name {
             throw FlotillaError(.invalidArgument, "another address than \(own) leads to a node \(here.node.name) too")

@@ -154,6 +154,7 @@ public final class TreeProjection<Value: Sendable>: Sendable {
             var changes: [Change] = []
             for (path, value) in removals + updates {
                 if !state.readers.isEmpty {
+                    // A value that fails to decode counts as none. Its error goes into `unreadable`.
                     changes.append(Change(path: path, old: state.values[path], new: try? value?.get()))
                 }
                 switch value {
