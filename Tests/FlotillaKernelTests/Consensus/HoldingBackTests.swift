@@ -72,6 +72,18 @@ import Testing
         #expect(refused.client.rejections[refused.number]?.message.contains("\(fleet[full].name)") == true)
     }
 
+    @Test func `a needed follower far above its limit goes on as soon as its disk has room`() async throws {
+        await put(20)
+        // As if other clusters had entries that they can't commit.
+        fleet[full].kernel.memoryBytes += 3 * Self.limit
+        fleet.kill(fleet[third])
+        let waiting = submit()
+        await files.run(milliseconds: 3_000)
+        #expect(waiting.client.results[waiting.number] == nil)
+        files.disk(full).isFull.withLock { $0 = false }
+        #expect(await files.run(atMost: 30_000) { waiting.client.results[waiting.number] != nil })
+    }
+
     @Test func `a small cluster goes on when a large one has filled all nodes`() async throws {
         try fleet.start("small", machine: "kv", on: [1, 2, 3])
         for node in 1...3 { files.disk(node).isFull.withLock { $0 = true } }

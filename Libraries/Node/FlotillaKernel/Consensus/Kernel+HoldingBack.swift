@@ -67,7 +67,7 @@ extension Kernel {
     private func isNeeded(_ server: HostedServer, by append: AppendEntries) -> Bool {
         let (next, timeout) = (server.core.lastIndex.next, configuration.raft.electionTimeout)
         // Nothing would free that memory again.
-        if isDataDiskFull, memoryBytes / 2 > configuration.memoryTableBytes { return false }
+        if isUnableToFlush(server), memoryBytes / 2 > configuration.memoryTableBytes { return false }
         if let until = server.heldBack?.neededUntil, now < until { return true }
         guard let held = server.heldBack, held.index == next, held.neededUntil == nil else {
             server.heldBack = HeldBack(index: next, since: now)
@@ -77,6 +77,11 @@ extension Kernel {
         guard isFull, append.commitIndex < next, now - held.since >= timeout / 2 else { return false }
         server.heldBack?.neededUntil = now + timeout
         return true
+    }
+
+    /// The data disk counts as full for a minute. A server that has flushed all its entries since shows that there is room.
+    private func isUnableToFlush(_ server: HostedServer) -> Bool {
+        isDataDiskFull && (retryWritesAt != nil || server.storage.covered < server.core.lastIndex)
     }
 
     /// How many entries of a message come before the first after `last` that needs room.
