@@ -4,7 +4,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-states bench-trees \
 	benchmarks simulate simulate-coverage models mutants chaos soak page-test compose-test programs package install clean \
-	check api-check docs fleet etcd-clients etcd-messages test-sources test-build test-units test-clocked test-end-to-end \
+	check api-check docs fleet etcd-clients etcd-fuzz etcd-messages test-sources test-build test-units test-clocked test-end-to-end \
 	test-deployment test-soak test-etcd test-fleet test-worlds test-pieces test-outside
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
@@ -108,7 +108,8 @@ test-soak:
 	FLOTILLA_SOAK_SECONDS=1 Tests/scripts/run-tests --filter SlowLinksSoakTests
 
 test-etcd:
-	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults
+	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults \
+		test_status test_certificates test_locks test_transport test_fuzz test_recipes
 
 test-fleet:
 	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_runbook test_operators test_lost_fleet
@@ -232,14 +233,20 @@ soak: ## operators and applications under faults, slow links, full memory, and a
 	FLOTILLA_BIN=.build/tested/release $(PYTHON_TESTS) test_growth
 	FLOTILLA_BIN=.build/tested/release FLOTILLA_TEST_CLUSTERS=1000 $(PYTHON_TESTS) test_lost_fleet -k many_clusters
 
-etcd-clients: ## Kubernetes, Patroni and other clients of etcd under faults, for 45 minutes (FLOTILLA_SOAK_SECONDS=1800)
+etcd-clients: ## Kubernetes, Vault, Patroni and other clients of etcd under faults, for 45 minutes (FLOTILLA_SOAK_SECONDS=1800)
 	ops/need-packages $(LIBRARIES) $(TOOLS) patroni postgresql python3-etcd python3-venv
-	[ -x "$${KUBERNETES_BIN:-.build/kubernetes/bin}/kube-apiserver" ] || \
-		micromamba create -y -p $(CURDIR)/.build/kubernetes -c conda-forge kubernetes-server=1.34 kubernetes-client=1.34 || \
-		{ echo "install micromamba, or set KUBERNETES_BIN to a folder with kube-apiserver and kubectl 1.34" >&2; exit 1; }
+	[ -x "$${KUBERNETES_BIN:-.build/clients/bin}/vault" ] || \
+		micromamba create -y -p $(CURDIR)/.build/clients -c conda-forge kubernetes-{server,client,node}=1.34 vault=1.21 || \
+		{ echo "install micromamba, or set KUBERNETES_BIN to a folder with kube-apiserver, kubectl and kubeadm 1.34, and vault" >&2; exit 1; }
 	[ -n "$${FLOTILLA_BIN:-}" ] || $(MAKE) --no-print-directory build
 	FLOTILLA_TEST_REQUESTS=100000 FLOTILLA_TEST_FAULTS=60 \
-		$(PYTHON_TESTS) test_comparison test_faults test_etcdctl_load test_kubernetes test_python_clients test_patroni
+		$(PYTHON_TESTS) test_comparison test_faults test_etcdctl_load test_client_recipes test_kubernetes test_vault \
+		test_python_clients test_patroni
+
+etcd-fuzz: ## sends the gateway damaged frames, protobuf and JSON for ten minutes (FLOTILLA_TEST_SECONDS=600, FLOTILLA_TEST_SEED=1)
+	ops/need-packages python3
+	[ -n "$${FLOTILLA_BIN:-}" ] || $(MAKE) --no-print-directory build
+	FLOTILLA_TEST_SECONDS=$${FLOTILLA_TEST_SECONDS:-600} $(PYTHON_TESTS) test_fuzz
 
 etcd-messages: ## generates Services/etcd/Messages from Services/etcd/Protos
 	ops/need-packages protobuf-compiler

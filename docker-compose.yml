@@ -3,6 +3,7 @@
 #   docker compose up -d --build
 #   docker compose exec n1 flotilla cluster start kv --machine kv --members n1,n2,n3
 #   docker compose --profile etcd up -d    # also the gateway for etcd's clients (docs/etcd.md)
+#   docker compose --profile etcd down     # without the profile, `down` leaves the gateway running
 #
 # Nodes encrypt what they say to each other. They still take connections without certificates, which may do everything, and
 # pages are plain HTTP: every port is published on 127.0.0.1 only, unless FLOTILLA_BIND names another address. To have
@@ -195,6 +196,8 @@ services:
       FLOTILLA_ENDPOINTS: *endpoints
       FLOTILLA_LISTEN: 0.0.0.0:${FLOTILLA_ETCD_PORT:-2379}
       FLOTILLA_ADVERTISE_CLIENT_URL: http://${FLOTILLA_ADVERTISE_HOST:-etcd}:${FLOTILLA_ETCD_PORT:-2379}
+      # Containers and the host reach the gateway under different names.
+      FLOTILLA_MEMBERS: dialled
       FLOTILLA_METRICS_LISTEN: 0.0.0.0:9466
       FLOTILLA_NEVER_CREATE:
       FLOTILLA_MEMORY_MAX_BYTES: *memory

@@ -17,6 +17,8 @@ from json_client import Client, Refused
 
 ROOT = Path(__file__).resolve().parents[2]
 BIN = Path(os.environ.get("FLOTILLA_BIN", ROOT / ".build/release")).resolve()
+# Kubernetes and Vault, which `make etcd-clients` installs.
+CLIENTS = Path(os.environ.get("KUBERNETES_BIN", ROOT / ".build/clients/bin")).resolve()
 # Linux gives none of these to outgoing connections, so a port stays free while its process restarts.
 PORTS = iter(random.sample(range(10_000, 20_000), 10_000))
 Value = TypeVar("Value")
@@ -157,11 +159,22 @@ class FlotillaHosts(Group):
             self.hosts.append([node, gateway])
         self.wait()
 
-    def gateway(self, *flags: object) -> tuple[str, Program]:
-        address = free_address()
+    def gateway(self, *flags: object, address: str = "") -> tuple[str, Program]:
+        address = address or free_address()
         program = self.start(f"gateway-{address}", BIN / "flotilla-etcd", "--listen", address, *self.reach(), *flags)
         until("the gateway listens", lambda: "ready etcd" in program.output())
-        return f"{'https' if self.clients else 'http'}://{address}", program
+        has_tls = "--cert-file" in flags or self.clients and "--plain-clients" not in flags
+        return f"{'https' if has_tls else 'http'}://{address}", program
+
+    def list_members(self) -> None:
+        """Replaces the gateways by ones that have all of them in their settings."""
+        urls = {name: f"{self.urls[0].split(':')[0]}://{free_address()}" for name in self.nodes}
+        members = ",".join(map("=".join, urls.items()))
+        for host, (name, url) in enumerate(urls.items()):
+            self.hosts[host][1].kill()
+            self.urls[host], self.hosts[host][1] = self.gateway(
+                "--home", name, "--members", members, address=url.split("//")[1])
+        self.wait()
 
     def reach(self) -> list[object]:
         return ["--endpoints", self.endpoints, *(["--certs-dir", self.certificate("etcd")] if self.clients else [])]

@@ -34,7 +34,8 @@ class Client:
         self.address, self.timeout, self.tls = url.split("//")[1], timeout, None
         if certificate:
             self.tls = ssl.create_default_context(cafile=certificate / "ca.crt")
-            self.tls.load_cert_chain(certificate / "tls.crt", certificate / "tls.key")
+            if (certificate / "tls.crt").exists():
+                self.tls.load_cert_chain(certificate / "tls.crt", certificate / "tls.key")
         self.connection = self.connect()
 
     def __del__(self) -> None:
@@ -70,11 +71,16 @@ class Client:
         lines = self.request("GET", "/metrics")[1].splitlines()
         return next(float(line.split()[-1]) for line in lines if line.startswith(name))
 
-    def stream(self, *requests: Any, **headers: str) -> Iterator[Any]:
-        """The messages of a stream of watches. It connects when the first is asked for."""
+    def calls(self, code: int) -> float:
+        """How many calls have ended with a code."""
+        lines = self.request("GET", "/metrics")[1].splitlines()
+        return sum(float(line.split()[-1]) for line in lines if f'code="{code}"' in line)
+
+    def stream(self, *requests: Any, path: str = "watch", **headers: str) -> Iterator[Any]:
+        """The messages of a stream. It connects when the first is asked for."""
         connection = self.connect()
         try:
-            connection.request("POST", "/v3/watch", "".join(map(json.dumps, requests)).encode(), headers)
+            connection.request("POST", f"/v3/{path}", "".join(map(json.dumps, requests)).encode(), headers)
             for line in connection.getresponse():
                 if not line.endswith(b"\n") or "result" not in (message := json.loads(line)):
                     raise Refused(line.decode())

@@ -5,9 +5,9 @@ import re
 import struct
 import unittest
 
-from grpc_client import PING, RESET, WINDOW, Connection, decode, encode
+from grpc_client import PING, WINDOW, Connection, decode, encode
 from hosts import ROOT, FlotillaHosts, run, until
-from json_client import Refused, b64, plain, prefix, revision
+from json_client import Client, Refused, b64, plain, prefix, revision
 
 
 class CallTests(unittest.TestCase):
@@ -86,7 +86,7 @@ class CallTests(unittest.TestCase):
         streams = [connection.call("Watch/Watch", {1: encode({1: b"many"})}) for _ in range(10_000)]
         self.assertEqual(sorted(next(connection.messages)[0] for _ in streams), streams)
         for stream in streams:
-            connection.frame(RESET, stream, struct.pack(">I", 8))
+            connection.cancel(stream)
         for _ in range(300):
             connection.frame(PING, 0, bytes(8))
             self.assertEqual(connection.call("KV/Range", {1: b"many"}), next(connection.messages)[0])
@@ -96,12 +96,20 @@ class CallTests(unittest.TestCase):
 
     def test_pages_and_bad_requests(self):
         for request, status in [(("GET", "/health"), 200), (("GET", "/v3/kv/put"), 405), (("POST", "/v2/keys"), 404),
-                                (("POST", "/v3alpha/kv/lease/leases"), 200), (("POST", "/v3/lock/lock"), 501),
+                                (("POST", "/v3alpha/kv/lease/leases"), 200), (("POST", "/v3/auth/enable"), 501),
                                 (("POST", "/v3/kv/txn", "{}{}"), 400), (("POST", "/v3/kv/put", " " * 4_200_000), 429)]:
             self.assertEqual(self.client.request(*request)[0], status, request[:2])
         self.assertEqual(self.client.request("POST", "/v3/kv/txn", Origin="http://example.com")[0], 403)
         with self.assertRaisesRegex(Refused, "sort_order"):
             self.client.get("a", sort_order="UP")
+
+    def test_the_limits_of_requests_are_settings(self):
+        wide = Client(self.hosts.gateway("--max-txn-ops", 1_000, "--max-request-bytes", 4 << 20)[0])
+        for count, size, refusal in [(1_000, 1, "too many operations"), (4, 1_000_000, "more than|larger than")]:
+            puts = [{"request_put": {"key": b64(f"wide{n}"), "value": b64("x" * size)}} for n in range(count + 1)]
+            self.assertTrue(wide.call("kv/txn", success=puts[1:])["succeeded"])
+            self.assertRaisesRegex(Refused, refusal, wide.call, "kv/txn", success=puts)
+            self.assertRaisesRegex(Refused, refusal, self.client.call, "kv/txn", success=puts[1:])
 
     def test_the_alerts_and_the_dashboard_have_their_metrics(self):
         page = self.client.request("GET", "/metrics")[1]

@@ -143,10 +143,33 @@ class ComparisonTests(unittest.TestCase):
     def test_short_leases_and_calls_without_state(self):
         for seconds in (-5, 0, 1, 3):
             self.same("lease/grant", {"ID": 10 + seconds, "TTL": seconds})
-        for path in ("maintenance/alarm", "maintenance/defragment", "auth/authenticate", *["kv/compaction"] * 2):
+        for path in ("maintenance/defragment", "auth/authenticate", *["kv/compaction"] * 2):
             self.same(path, {})
         for size in (1_572_000, 1_573_000, 2_100_000):
             self.same("kv/put", {"key": b64("a"), "value": b64("x" * size)})
+
+    def test_all_spellings_of_json_mean_the_same(self):
+        self.same("lease/grant", {"ID": 1_000, "TTL": 600})
+        spellings = [r'"value":"+/8\u003d"', r'"value":"\u002b\/8="', r'"value":"+/\r\n8=\n"', r'"value":"\n"',
+                     r'"v\u0061lue":"YQ=="', '"value":null', '"value":""', '"lease":"1000"', '"lease":1000',
+                     '"lease":null', '"prevKv":true', '"prev_kv":null', r'"x":{"\ud83d\ude00":[1e9,null,"\u0000"]}',
+                     '\r\n\t"value" : "Yg==" ', '"value":"YQ==","value":"Yw=="']
+        for spelling in spellings:
+            answers = [client.request("POST", "/v3/kv/put", f'{{"key":"YQ==",{spelling}}}') for client in self.clients]
+            self.assertEqual([status for status, _ in answers], [200, 200], (spelling, answers))
+            self.same("kv/range", {"key": b64("a")})
+
+    def test_locks_and_elections_have_the_same_keys_and_errors(self):
+        name = {"name": b64("a")}
+        for lease in (255, -255):
+            self.same("lease/grant", {"ID": lease, "TTL": 600})
+            self.same("lock/unlock", self.same("lock/lock", name | {"lease": lease}))
+            self.same("election/leader", name)
+            leader = {"leader": self.same("election/campaign", name | {"lease": lease, "value": b64("1")})["leader"]}
+            for call in ("proclaim", "resign") * 2:
+                self.same(f"election/{call}", leader | {"value": b64("2")})
+                self.same("election/leader", name)
+        self.same("election/resign", {})
 
     def test_watches_are_numbered_refused_and_compacted_alike(self):
         for _ in range(3):

@@ -58,10 +58,11 @@ class EtcdctlTests(unittest.TestCase):
     def test_members_and_status(self):
         until("three members", lambda: self.ctl("member list").count(", started, ") == 3)
         states = [each["Status"] for each in json.loads(self.ctl("endpoint status --cluster -w json"))]
-        self.assertEqual([each["version"] for each in states], ["3.5.13"] * 3)
+        self.assertEqual([each["version"] for each in states], ["3.6.6"] * 3)
         self.assertIn(states[0]["leader"], [each["header"]["member_id"] for each in states])
         self.ctl("endpoint health --cluster")
         self.assertEqual(self.ctl("alarm list") + self.ctl("get nothing --user a:b"), "")
+        self.assertIn("ClusterID", self.ctl("alarm list -w fields"))
         self.assertIn("Finished", self.ctl("defrag"))
 
     def test_missing_calls_name_their_replacement(self):

@@ -10,6 +10,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPException
 
+from grpc_client import curl
 from hosts import FlotillaHosts, until
 from json_client import Client, Refused, b64, plain, prefix, revision
 
@@ -111,10 +112,16 @@ class FaultTests(unittest.TestCase):
             hosts.kill(1)
             hosts.kill(2)
             self.assertRaisesRegex(Refused, "no leader", next, strict)
-            self.assertEqual(client.request("GET", "/health"), (503, '{"health":"false"}'))
+            self.assertEqual(client.request("GET", "/health"), (503, '{"health":"false","reason":"RAFT NO LEADER"}'))
+            pages = ["/readyz", "/readyz?exclude=linearizable_read", "/livez", "/health?serializable=true"]
+            self.assertEqual([client.request("GET", page)[0] for page in pages], [503, 200, 200, 200])
+            # A call that waited for a leader would pass its deadline.
+            self.assertEqual(curl(hosts.urls[0], "KV/Put", {1: b"a"}, "hasleader: true", "grpc-timeout: 900m"),
+                             (14, "etcdserver: no leader"))
             self.assertRaisesRegex(Refused, "no leader|timed out", client.get, "a")
             self.assertEqual(revision(client.get("a", serializable=True)), 1)
             self.assertEqual(client.call("maintenance/status")["errors"], ["etcdserver: no leader"])
             hosts.revive(1)
             until("a put succeeds", lambda: client.put("a"))
+            until("also with hasleader", lambda: curl(hosts.urls[0], "KV/Put", {1: b"b"}, "hasleader: true")[0] == 0)
             self.assertEqual(next(patient)["events"][0]["kv"]["mod_revision"], "2")

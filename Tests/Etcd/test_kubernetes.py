@@ -9,12 +9,10 @@ import ssl
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
-from hosts import ROOT, FlotillaHosts, free_address, run, until
+from hosts import CLIENTS, FlotillaHosts, free_address, run, until
 from json_client import Client, Refused
 
-PROGRAMS = Path(os.environ.get("KUBERNETES_BIN", ROOT / ".build/kubernetes/bin"))
 MAPS = "/api/v1/namespaces/default/configmaps"
 
 
@@ -25,7 +23,7 @@ class APIServer:
         (self.folder / "tokens").write_text("secret,admin,1,system:masters\n")
         key = self.own / "tls.key"
         self.program = hosts.start(
-            tenant, PROGRAMS / "kube-apiserver", "--etcd-servers", ",".join(hosts.urls),
+            tenant, CLIENTS / "kube-apiserver", "--etcd-servers", ",".join(hosts.urls),
             "--etcd-cafile", self.own / "ca.crt", "--etcd-certfile", self.own / "tls.crt", "--etcd-keyfile", key,
             "--tls-cert-file", self.own / "tls.crt", "--tls-private-key-file", key,
             "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1", "--secure-port", self.address.split(":")[1],
@@ -54,7 +52,7 @@ class APIServer:
         until("it is ready", lambda: list(self.lines("GET", "/readyz")) and self.call("GET", MAPS[:-11]), 180)
 
     def kubectl(self, line, body=None):
-        return run(PROGRAMS / "kubectl", "--kubeconfig", os.devnull, "--server", f"https://{self.address}",
+        return run(CLIENTS / "kubectl", "--kubeconfig", os.devnull, "--server", f"https://{self.address}",
                    "--token=secret", "--certificate-authority", self.own / "ca.crt", "--cache-dir", self.folder,
                    *line.split(), text=json.dumps(body))
 

@@ -1,4 +1,4 @@
-"""Three Patronis with PostgreSQL and certificates, under random kills for FLOTILLA_SOAK_SECONDS (1800)."""
+"""Three Patronis with PostgreSQL and certificates, under random kills. Two releases share FLOTILLA_SOAK_SECONDS."""
 
 import collections
 import contextlib
@@ -7,6 +7,7 @@ import os
 import random
 import signal
 import subprocess
+import tempfile
 import threading
 import time
 import unittest
@@ -21,7 +22,7 @@ USER = {"user": "postgres", "group": "postgres"} if os.geteuid() == 0 else {}
 
 
 class Database:
-    def __init__(self, hosts, name):
+    def __init__(self, hosts, name, program):
         self.folder, self.address, api = hosts.folder / name, free_address(), free_address()
         run("cp", "-r", hosts.certificate("patroni"), self.folder)
         (self.folder / "patroni.yml").write_text(json.dumps({
@@ -39,7 +40,7 @@ class Database:
                 "authentication": {"superuser": {"username": "postgres"}, "replication": {"username": "copier"}}}}))
         if USER:
             run("chown", "-R", "postgres:", self.folder)
-        self.patroni = hosts.start(name, "patroni", "patroni.yml", cwd=self.folder, **USER)
+        self.patroni = hosts.start(name, program, "patroni.yml", cwd=self.folder, **USER)
 
     def sql(self, text):
         command = [POSTGRES / "psql", "-XAtqc", text, f"postgresql://postgres@{self.address}?connect_timeout=5"]
@@ -56,15 +57,27 @@ class Database:
 
 
 class PatroniTests(unittest.TestCase):
-    def test_there_is_always_one_primary_at_most(self):
+    def test_the_release_of_debian(self):
+        self.expect_one_primary_at_most("patroni")
+
+    def test_release_4(self):
+        folder = Path(self.enterContext(tempfile.TemporaryDirectory()))
+        # The user of PostgreSQL must be able to run it.
+        folder.chmod(0o755)
+        run("/usr/bin/python3", "-m", "venv", folder)
+        run(folder / "bin/pip", "install", "patroni[etcd3,psycopg2-binary]==4.1.6")
+        self.expect_one_primary_at_most(folder / "bin/patroni")
+
+    def expect_one_primary_at_most(self, program):
         with FlotillaHosts(clients=["patroni"]) as hosts, ThreadPoolExecutor(1) as pool, contextlib.ExitStack() as ends:
             hosts.folder.chmod(0o711)
-            self.databases, is_over = [Database(hosts, f"pg{number}") for number in range(3)], threading.Event()
+            hosts.list_members()
+            self.databases, is_over = [Database(hosts, f"pg{n}", program) for n in range(3)], threading.Event()
             for end in [*(each.kill for each in self.databases), is_over.set]:
                 ends.callback(end)
             checks, kills = pool.submit(self.count_primaries, is_over), collections.Counter()
             primary = self.write(copies=3)
-            deadline = time.monotonic() + int(os.environ.get("FLOTILLA_SOAK_SECONDS", 1_800))
+            deadline = time.monotonic() + int(os.environ.get("FLOTILLA_SOAK_SECONDS", 1_800)) / 2
             while time.monotonic() < deadline and not checks.done():
                 victim, host = random.choice(["primary", "gateway", "leader", "host"]), random.randrange(3)
                 kills[victim] += 1

@@ -66,17 +66,6 @@ class StoreTests(unittest.TestCase):
             access.write_text("client/a write *\n")
             self.assertRaisesRegex(Refused, "client/b may not read", next, watch)
 
-    def test_a_full_store_has_an_alarm_until_there_is_room(self):
-        with FlotillaHosts(1) as hosts:
-            hosts.flotilla("cluster", "start", "small", "--machine=tree", "--members=n0", "--set", "max-bytes=9000")
-            client = Client(hosts.gateway("--cluster", "small")[0])
-            client.put("a", "x" * 10_000)
-            self.assertRaisesRegex(Refused, "database space exceeded", client.put, "b")
-            self.assertEqual(client.call("maintenance/alarm")["alarms"][0]["alarm"], "NOSPACE")
-            client.call("kv/deleterange", key=b64("a"))
-            until("the alarm ends", lambda: client.call("maintenance/alarm") == {})
-            client.put("b")
-
     def test_a_deleted_store_stays_away_until_it_is_replaced(self):
         with FlotillaHosts(1) as hosts:
             client = hosts.client()

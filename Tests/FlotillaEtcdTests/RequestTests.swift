@@ -23,7 +23,7 @@ struct RequestTests {
         (String(repeating: "[", count: 33), "the request has more than 32 levels"),
     ])
     func `an error in JSON names its field`(json: String, start: String) {
-        let error = #expect(throws: EtcdError.self) { try Tree.Transaction(transaction(json)) }
+        let error = #expect(throws: EtcdError.self) { try Tree.Transaction(transaction(json), room: 128) }
         #expect(error?.code == .invalidArgument && error?.message.hasPrefix(start) == true, "\(error?.message ?? "")")
     }
 
@@ -31,6 +31,12 @@ struct RequestTests {
         let request = try transaction(
             #"{"x":{"y":[1]},"success":null,"compare":[{"key":"YQ==","key":"Yg==","z":true}]}"#)
         #expect(request == .with { $0.compare = [.with { $0.key = Data("b".utf8) }] })
+    }
+
+    @Test(arguments: ["+/8=", "-_8", #"\u002B\/8\u003d"#, #"+/\r\n8=\u000a"#])
+    func `base64 may have escapes and line breaks`(text: String) throws {
+        let request = try transaction(#"{"x":"\\n\u0022\u005c\"\u20ac","compare":[{"k\u0065y":"\#(text)"}]}"#)
+        #expect(request.compare.map(\.key) == [Data([0xfb, 0xff])])
     }
 
     @Test func `a body is split between its objects, and not in a string`() throws {
@@ -44,20 +50,24 @@ struct RequestTests {
         let deep = (0..<20).reduce(TxnRequest()) { inner, _ in .with { $0.success = [.with { $0.requestTxn = inner }] }
         }
         #expect(throws: RequestLimits.tooDeep) { try TxnRequest(request: deep.encoded()) }
-        let long = PutRequest.with { $0.value = Data(count: RequestLimits.bytes) }
-        #expect(throws: EtcdError.requestTooLarge) { try PutRequest(request: long.encoded()) }
+        #expect(throws: EtcdError.requestTooLarge) { try RequestLimits(bytes: 2_000).check(byteCount: 2_001) }
+        let wide = TxnRequest.with { $0.compare = Array(repeating: Compare(), count: 20_000) }
+        let nested = TxnRequest.with { $0.failure = [.with { $0.requestTxn = wide }] }
+        #expect(throws: EtcdError.tooManyOperations) { try TxnRequest(bounded: nested.encoded()) }
+        let long = try TxnRequest.with { $0.success = [try .with { $0.requestPut.value = Data(try wide.encoded()) }] }
+        #expect(try TxnRequest(bounded: long.encoded()) == long)
     }
 
     @Test func `gRPC messages may come byte by byte, and a long one is refused by its prefix`() throws {
         var (partial, messages) = (ByteBuffer(), [Encoded]())
         for byte in ByteBuffer(grpcMessages: [[1, 2], [], [3]]).readableBytesView {
             partial.writeInteger(byte)
-            if let message = try partial.readGRPCMessage() { messages.append(message) }
+            if let message = try partial.readGRPCMessage(within: RequestLimits()) { messages.append(message) }
         }
         #expect(messages == [[1, 2], [], [3]])
         partial.writeBytes([0, 0, 0x20, 0, 1])
         #expect(throws: EtcdError(.resourceExhausted, "grpc: received message larger than max (2097153 vs. 2097152)")) {
-            try partial.readGRPCMessage()
+            try partial.readGRPCMessage(within: RequestLimits())
         }
     }
 

@@ -39,7 +39,9 @@ spec:
           imagePullPolicy: IfNotPresent
           command: [flotilla-etcd]
           env:
-            - {name: FLOTILLA_NAME, valueFrom: {fieldRef: {fieldPath: metadata.name}}}
+            # Clients reach all pods through one Service, so to them these are one member.
+            - {name: FLOTILLA_NAME, value: flotilla-etcd}
+            - {name: FLOTILLA_MEMBERS, value: dialled}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: FLOTILLA_LISTEN, value: "0.0.0.0:2379"}
             - {name: FLOTILLA_ADVERTISE_CLIENT_URL, value: "https://flotilla-etcd.$(NAMESPACE).svc:2379"}

@@ -489,6 +489,20 @@ tests:
           - {labels: '{alertname="FlotillaEtcdCallsFail", cluster="a"}', value: 1}
           - {labels: '{alertname="FlotillaEtcdDown"}', value: 1}
 
+  - name: calls that pass their deadlines, and a gateway that discovery drops
+    interval: 1m
+    input_series:
+      - {series: 'flotilla_etcd_calls_total{cluster="a", code="4"}', values: '0+10x6 stale'}
+      - {series: 'up{job="flotilla-etcd", instance="replaced"}', values: '1 stale'}
+      - {series: 'up{job="flotilla-etcd", instance="killed"}', values: '1x6 stale'}
+    promql_expr_test:
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing", alertname=~"FlotillaEtcd.*"})'
+        eval_time: 6m
+        exp_samples: [{labels: '{alertname="FlotillaEtcdCallsFail"}', value: 1}]
+      - expr: 'count by (alertname) (ALERTS{alertstate="firing", alertname=~"FlotillaEtcd.*"})'
+        eval_time: 30m
+        exp_samples: [{labels: '{alertname="FlotillaEtcdDown"}', value: 1}]
+
   - name: memory and disks before their limits
     interval: 1m
     input_series:

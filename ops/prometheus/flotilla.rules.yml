@@ -485,7 +485,7 @@ groups:
     rules:
       - alert: FlotillaEtcdCallsFail
         expr: >-
-          sum without (code) (rate(flotilla_etcd_calls_total{code=~"8|13|14"}[2m]))
+          sum without (code) (rate(flotilla_etcd_calls_total{code=~"4|8|13|14"}[2m]))
           / sum without (code) (rate(flotilla_etcd_calls_total[2m])) > 0.05
         for: 3m
         labels: {severity: critical}
@@ -493,14 +493,17 @@ groups:
           runbook: docs/runbook.md#flotillaetcdcallsfail
           summary: "Calls to the store {{ $labels.cluster }} fail at {{ $labels.instance }}"
           description: >-
-            {{ $value | humanizePercentage }} of them fail for lack of a leader or of room.
+            {{ $value | humanizePercentage }} of them time out, or fail for lack of a leader or of room.
       - alert: FlotillaEtcdDown
-        expr: up{job="flotilla-etcd"} == 0
+        # Discovery drops the target of a container that has ended.
+        expr: >-
+          up{job="flotilla-etcd"} == 0
+          or (group by (job) (max_over_time(up{job="flotilla-etcd"}[1d])) unless on (job) up{job="flotilla-etcd"})
         for: 1m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaetcddown
-          summary: "The gateway {{ $labels.instance }} does not answer"
+          summary: "{{ with $labels.instance }}The gateway {{ . }} does not answer{{ else }}No gateway is left{{ end }}"
           description: >-
             Its clients use the other gateways, if they know any. Start it again; see its log.
 

@@ -1,4 +1,5 @@
 import FlotillaWire
+import SwiftASN1
 import X509
 
 extension Certificate {
@@ -22,6 +23,17 @@ extension Certificate {
             }
             return found
         }
+    }
+
+    /// The common name as the name of a client; `nil` if there is none, or it breaks the rule for names.
+    var commonClientName: ClientName? {
+        let attribute = subject.flatMap { $0 }.last { $0.type == .RDNAttributeType.commonName }
+        guard let common = attribute.flatMap({ String($0.value) }) else { return nil }
+        // `flotilla certs` writes `client/NAME` there, cut to the 64 characters that X.509 allows.
+        if let whole = try? certifiedName, case .client(let name) = whole, whole.description.prefix(64) == common {
+            return name
+        }
+        return try? ClientName(common)
     }
 
     /// What messages call an authority.

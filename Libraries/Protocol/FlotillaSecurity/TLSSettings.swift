@@ -16,14 +16,15 @@ import X509
 /// All that is written before a flush is encrypted into one buffer, which keeps its size until the connection ends: so whoever
 /// has much to say flushes now and then.
 package struct TLSSettings: Sendable {
+    /// P-384 takes four times as long as these, and whoever reaches the port could ask for it.
+    static let acceptedCurves: [NIOTLSCurve] = [.x25519_MLKEM768, .x25519, .secp256r1]
+
     package let credentials: Credentials
     private let accepting: NIOSSLContext
     private let dialling: NIOSSLContext
 
     /// Settings for both sides. This takes a while: not on an event loop.
-    ///
-    /// - Parameter protocols: what accepted connections may choose by ALPN, the preferred one first.
-    package init(_ credentials: Credentials, protocols: [String] = []) throws {
+    package init(_ credentials: Credentials) throws {
         self.credentials = credentials
         let (chain, key) = try credentials.forTLS
         let authorities = credentials.trust.current(at: credentials.checkedAt)
@@ -31,9 +32,7 @@ package struct TLSSettings: Sendable {
         var server = TLSConfiguration.makeServerConfigurationWithMTLS(
             certificateChain: chain, privateKey: key, trustRoots: roots)
         Self.restrict(&server)
-        // P-384 takes four times as long as these, and whoever reaches the port could ask for it.
-        server.curves = [.x25519_MLKEM768, .x25519, .secp256r1]
-        server.applicationProtocols = protocols
+        server.curves = Self.acceptedCurves
         accepting = try NIOSSLContext(configuration: server)
         var client = TLSConfiguration.makeClientConfiguration()
         client.certificateChain = chain
@@ -56,15 +55,6 @@ package struct TLSSettings: Sendable {
     /// tells the other side what is wrong.
     package func acceptingHandler() -> NIOSSLServerHandler { NIOSSLServerHandler(context: accepting) }
 
-    /// Encrypts an accepted connection that is not active yet. Call it on the connection's event loop.
-    ///
-    /// - Parameter limit: how long the handshake may take.
-    package func secure(accepted channel: any Channel, within limit: TimeAmount) throws -> TLSBoundary {
-        let boundary = TLSBoundary(on: channel.eventLoop, limit: limit) { _ in nil }
-        try channel.pipeline.syncOperations.addHandlers([acceptingHandler(), boundary])
-        return boundary
-    }
-
     /// Makes a connection encrypted that is being dialled, before its user is added.
     ///
     /// - Parameter limit: how long the handshake may take.
@@ -84,7 +74,7 @@ package struct TLSSettings: Sendable {
     }
 
     /// What was wrong with the other side's certificate.
-    private final class Refusal: Sendable {
+    final class Refusal: Sendable {
         let text = Mutex<String?>(nil)
     }
 
@@ -160,7 +150,7 @@ extension Certificate {
     }
 
     /// The same certificate for BoringSSL.
-    fileprivate var forTLS: NIOSSLCertificate {
+    var forTLS: NIOSSLCertificate {
         get throws {
             var serializer = DER.Serializer()
             try serializer.serialize(self)

@@ -132,7 +132,7 @@ extension Certificate {
     }
 
     /// Certificates that don't say what they are for serve for everything.
-    fileprivate func serves(for use: Trust.Use) -> Bool {
+    func serves(for use: Trust.Use) -> Bool {
         do {
             guard let usages = try extensions.extendedKeyUsage else { return true }
             return usages.contains(use.usage) || usages.contains(.any)

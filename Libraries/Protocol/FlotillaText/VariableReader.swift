@@ -40,7 +40,9 @@ package enum VariableReader: String, CaseIterable, Sendable {
             Self.ofServices + [
                 "CLUSTER", "STORE", "STORE_BY_CERTIFICATE", "NEVER_CREATE", "ADVERTISE_CLIENT_URL", "NAME", "HOME",
                 "ACCESS_FILE",
-                "PROGRESS_INTERVAL_SECONDS", "BUFFER_MAX_BYTES", "MEMORY_MAX_BYTES", "METRICS_LISTEN",
+                "PROGRESS_INTERVAL_SECONDS", "BUFFER_MAX_BYTES", "MEMORY_MAX_BYTES", "METRICS_LISTEN", "MEMBERS",
+                "CERT_FILE", "KEY_FILE", "TRUSTED_CA_FILE", "CLIENT_CERT_AUTH", "TLS_MIN_VERSION", "PLAIN_CLIENTS",
+                "MAX_TXN_OPS", "MAX_REQUEST_BYTES",
             ]
         case .storeNode: ["LISTEN", "NAME", "DATA_DIR", "CERTS_DIR", "ACCESS_FILE", "TLS", "STORE_ID"]
         case .storeService: ["STORE_ID"]

@@ -34,10 +34,32 @@ package struct EtcdCommand: AsyncParsableCommand {
     @Option(help: ArgumentHelp("The URL in the list of members. Needed with 0.0.0.0.", valueName: "url"))
     var advertiseClientUrl: String?
     @Option(help: "The name in the list of members (default: the URL).") var name: String?
+    @Option(
+        help: ArgumentHelp(
+            "All gateways, for the list of members. 'dialled' lists only the address that the client has used (default: those that run).",
+            valueName: "name=url,..."))
+    var members: String?
     @Option(help: "The node on the same host. It serves watches and serializable reads.") var home: String?
-    @Option(help: "The certificate to show to nodes and clients. Clients then need one too (see 'flotilla certs').")
+    @Option(help: "The certificate for the nodes (see 'flotilla certs'). By default the clients' ports use it too.")
     var certsDir: String?
+    @Option(help: ArgumentHelp("The certificate to show to clients.", valueName: "file")) var certFile: String?
+    @Option(help: ArgumentHelp("Its key.", valueName: "file")) var keyFile: String?
+    @Option(
+        help: ArgumentHelp("Clients need a certificate of these CAs. Its common name is their name.", valueName: "file")
+    )
+    var trustedCaFile: String?
+    @Option(
+        defaultAsFlag: "true", parsing: .next,
+        help: ArgumentHelp("Refuses to start unless clients need certificates.", valueName: "bool"))
+    var clientCertAuth: String?
+    @Option(help: ArgumentHelp("TLS1.2 or TLS1.3, for clients (default TLS1.2).", valueName: "version"))
+    var tlsMinVersion: String?
+    @Flag(help: "Serves clients without TLS, although certs-dir is set for the nodes.") var plainClients = false
     @Option(help: "What each client may do, in the format of the nodes' access file.") var accessFile: String?
+    @Option(help: ArgumentHelp("The most entries in each list of a transaction (default 128).", valueName: "count"))
+    var maxTxnOps: String?
+    @Option(help: ArgumentHelp("The longest request (default 1.5 MiB).", valueName: "bytes")) var maxRequestBytes:
+        String?
     @Option(
         help: ArgumentHelp(
             "How often a quiet watch with progress_notify gets a message (default 600).", valueName: "seconds"))
@@ -50,8 +72,7 @@ package struct EtcdCommand: AsyncParsableCommand {
         help: ArgumentHelp(
             "The gateway's memory. A sixth is for the buffers of all stores (default: no limit).", valueName: "bytes"))
     var memoryMaxBytes: String?
-    @Option(help: "HOST:PORT for /metrics of all stores, /healthz and /readyz (default: none).") var metricsListen:
-        String?
+    @Option(help: "HOST:PORT for /metrics of all stores, and for probes (default: none).") var metricsListen: String?
     @Option(help: ArgumentHelp("The password for /metrics on that port; any user name will do.", valueName: "file"))
     var webPasswordFile: String?
     @Option(help: "trace, debug, info, notice, warning, error or critical (default info).") var logLevel: String?
@@ -69,11 +90,7 @@ package struct EtcdCommand: AsyncParsableCommand {
     private func serve(_ source: ServiceSettings, _ logger: Logger) async throws {
         let settings = try GatewaySettings(self, source)
         flotilla_raise_open_files_limit()
-        var security: GatewaySecurity?
-        if let directory = settings.certsDirectory {
-            security = try await GatewaySecurity(
-                certsDirectory: directory, accessFile: settings.accessFile, logger: logger)
-        }
+        let security = try await GatewaySecurity(settings, logger: logger)
         let manager = ServiceManager(logger: logger)
         let readiness = Readiness(of: "etcd", under: manager)
         let gateway = Gateway(settings, security: security, logger: logger, onReady: readiness.addListener())
@@ -98,6 +115,12 @@ package struct EtcdCommand: AsyncParsableCommand {
             isReady: gateway.isReady,
             addPages: { router in
                 router.get("/metrics") { request, _ in Response.metrics(of: gateway.tenants.all, for: request) }
+                for path in ["/health", "/livez"] {
+                    router.get(RouterPath(path)) { request, _ in
+                        await Probe(request.uri)?.respond(for: gateway.tenants.withOwnPort)
+                            ?? Response(status: .notFound)
+                    }
+                }
             })
     }
 }

@@ -18,32 +18,31 @@ final class Gateway: Service {
     private let security: GatewaySecurity?
     private let logger: Logger
     private let onReady: @Sendable (_ urls: [String]) -> Void
-    private let connections = Mutex<[ObjectIdentifier: any Channel]>([:])
+    private let connections = Mutex<[ObjectIdentifier: AcceptedConnection]>([:])
     private let hasReachedNode = Atomic(false)
-    /// When the next refused connection may be logged, and how many were not.
-    private let refusals = Mutex((next: NIODeadline.now(), unlogged: 0))
+    private let closings: ClosingLog
 
     init(
         _ settings: GatewaySettings, security: GatewaySecurity?, logger: Logger,
         onReady: @escaping @Sendable (_ urls: [String]) -> Void
     ) {
         (self.settings, self.security, self.logger, self.onReady) = (settings, security, logger, onReady)
+        closings = ClosingLog(logger)
         tenants = Tenants(settings, logger: logger)
     }
 
     func run() async throws {
         var sockets: [any Channel] = []
         for port in settings.ports { sockets.append(try await listen(on: port)) }
-        let urls = zip(settings.ports, sockets).map { $0.url(boundTo: $1.localAddress?.port) }
-        for (port, (socket, url)) in zip(settings.ports, zip(sockets, urls)) {
+        let ports = zip(settings.ports, sockets).map { $0.bound(to: $1.localAddress?.port) }
+        for (port, socket) in zip(ports, sockets) {
             // Such a store is always open, so that clients find this gateway in the list of members.
-            if let cluster = port.cluster { _ = try tenants.open(cluster, at: url, for: socket) }
+            if let cluster = port.cluster { _ = try tenants.open(cluster, at: port, for: socket) }
         }
-        onReady(urls)
+        onReady(ports.map(\.url.description))
         // A cancellation stops it in the same way.
         try? await gracefulShutdown()
         for socket in sockets { socket.close(promise: nil) }
-        for tenant in tenants.all { tenant.endStreams() }
         await closeConnections()
         await tenants.closeAll()
     }
@@ -66,8 +65,9 @@ final class Gateway: Service {
     }
 
     private func listen(on port: GatewaySettings.Port) async throws -> any Channel {
-        if security == nil, !port.address.isLoopback {
-            logger.warning("anyone who reaches \(port.address) can read and change all keys; set certs-dir")
+        if !settings.clients.verifiesClients, !port.address.isLoopback {
+            logger.warning(
+                "anyone who reaches \(port.address) can read and change all keys, since clients need no certificates")
         }
         let all = MultiThreadedEventLoopGroup.singleton
         // The connections of a store share the thread of its client, if the port tells the store.
@@ -90,20 +90,15 @@ final class Gateway: Service {
     }
 
     private func accept(_ channel: any Channel, on port: GatewaySettings.Port) throws {
-        let (id, origin) = (ObjectIdentifier(channel), channel.remoteAddress?.ipAddress ?? "an unknown address")
-        connections.withLock { $0[id] = channel }
+        let (id, connection) = (ObjectIdentifier(channel), AcceptedConnection(channel, log: closings))
+        connections.withLock { $0[id] = connection }
         channel.closeFuture.whenComplete { _ in self.connections.withLock { $0[id] = nil } }
-        let boundary = try security?.tls.secure(accepted: channel, within: .seconds(10))
-        boundary?.opened.whenFailure { self.logRefusal(of: origin, "\($0)") }
-        let handler = ProtocolSwitch { [self] isHTTP2 in
-            do {
-                let caller = try admit(channel, named: boundary?.name, on: port)
-                guard isHTTP2 else { return JSONResponder.add(to: channel, for: caller, logger: logger) }
-                try GRPCConnection.add(to: channel, for: caller)
-            } catch {
-                logRefusal(of: origin, EtcdError(error).message)
-                throw error
-            }
+        let boundary = try security?.tls.secure(channel, within: .seconds(10))
+        boundary?.opened.whenFailure(connection.close(after:))
+        let handler = ProtocolSwitch(on: connection) { [self] isHTTP2 in
+            let caller = try admit(channel, named: boundary?.name, on: port)
+            guard isHTTP2 else { return JSONResponder.add(to: connection, for: caller, logger: logger) }
+            try GRPCConnection.add(to: connection, for: caller)
         }
         try channel.pipeline.syncOperations.addHandler(handler)
     }
@@ -111,13 +106,17 @@ final class Gateway: Service {
     private func admit(
         _ channel: any Channel, named name: CertifiedName?, on port: GatewaySettings.Port
     ) throws -> EtcdClient {
+        if name == nil, settings.clients.accessFile != nil || port.cluster == nil {
+            throw EtcdError(.permissionDenied, "the client's certificate needs a common name, without any of @ / , =")
+        }
         let cluster = try port.cluster ?? cluster(of: name)
         let identity = name.flatMap { name in security.map { (name: name, security: $0) } }
-        // Whoever has no right must not start a cluster, or use up the connections of one.
-        if let name, let refusal = security?.grants(to: name)?.refusal(of: .observe, to: cluster) {
+        // Whoever has no right must not use up a store's connections. Whoever can't read a store must not create it.
+        let right: Right = port.cluster == nil ? .read : .observe
+        if let name, let refusal = security?.grants(to: name)?.refusal(of: right, to: cluster) {
             throw EtcdError(.permissionDenied, refusal)
         }
-        let tenant = try tenants.open(cluster, at: port.url(boundTo: channel.localAddress?.port), for: channel)
+        let tenant = try tenants.open(cluster, at: port.bound(to: channel.localAddress?.port), for: channel)
         channel.closeFuture.whenComplete { _ in tenant.meter.connections.subtract(1, ordering: .relaxed) }
         guard tenant.meter.connections.add(1, ordering: .relaxed).newValue <= Self.connectionsPerStore else {
             throw EtcdError(.resourceExhausted, "the store \(cluster) has \(Self.connectionsPerStore) connections")
@@ -132,25 +131,14 @@ final class Gateway: Service {
         return try ClusterName("\(settings.cluster)-\(client)")
     }
 
-    /// At most one line a second, since anybody can cause them.
-    private func logRefusal(of origin: String, _ reason: String) {
-        let count: Int? = refusals.withLock { refusals in
-            refusals.unlogged += 1
-            return refusals.next <= .now() ? exchange(&refusals, with: (.now() + .seconds(1), 0)).unlogged : nil
-        }
-        if let count {
-            logger.warning("a connection from \(origin) was not opened: \(reason)", metadata: ["count": "\(count)"])
-        }
-    }
-
     /// Running calls get their time.
     private func closeConnections() async {
         let open = connections.withLock { Array($0.values) }
-        for channel in open {
-            channel.pipeline.fireUserInboundEventTriggered(ChannelShouldQuiesceEvent())
-            channel.eventLoop.scheduleTask(in: RequestLimits.time.timeAmount) { channel.close(promise: nil) }
-        }
+        logger.info("the gateway stops, and closes \(open.count) connections once their calls have ended")
+        for connection in open { connection.stop(within: RequestLimits.time) }
+        // Clients have been told to go away by now, so they open their next streams at other gateways.
+        for tenant in tenants.all { tenant.endWaitingCalls() }
         // This future never fails.
-        for channel in open { try? await channel.closeFuture.get() }
+        for connection in open { try? await connection.channel.closeFuture.get() }
     }
 }

@@ -9,38 +9,57 @@ import Synchronization
 
 /// The certificates and rights towards etcd's clients. Changed files take effect without a restart.
 final class GatewaySecurity: Service {
-    private let certificateFiles: WatchedFiles<CertificateFiles, Credentials>
+    private enum Source {
+        case fleet(WatchedFiles<CertificateFiles, Credentials>)
+        case own(WatchedFiles<PortCredentials.Files, PortCredentials>)
+    }
+
+    /// Clients of gRPC offer only HTTP/2. Those that offer both want JSON or a page.
+    private static let protocols = ["http/1.1", "h2"]
+
+    private let source: Source
+    private let oldestVersion: PortTLS.Version
     private let accessFile: WatchedFiles<SecurityFile, AccessFile>?
-    private let settings: Mutex<TLSSettings>
+    private let current: Mutex<PortTLS>
     /// The grants are kept, because each call needs them, and the file may have a line for each of many tenants.
     private let rights: Mutex<(file: AccessFile?, grants: [CertifiedName: Grants])>
     private let logger: Logger
 
-    init(certsDirectory: String, accessFile path: String?, logger: Logger) async throws {
-        let (files, credentials) = try await Self.reading("certs-dir") {
-            try await WatchedFiles.certificates(in: certsDirectory)
+    /// - Returns: `nil` for plain ports.
+    init?(_ settings: GatewaySettings, logger: Logger) async throws {
+        var fleet: (files: WatchedFiles<CertificateFiles, Credentials>, first: Credentials)?
+        // The stores read these files only when they connect. A mistake in them should end the start.
+        if let directory = settings.certsDirectory {
+            fleet = try await Self.reading("certs-dir") { try await WatchedFiles.certificates(in: directory) }
         }
-        let tls = try await Self.reading("certs-dir") { try await Self.tls(with: credentials) }
+        let credentials: PortCredentials
+        switch (settings.clients.certificates, fleet) {
+        case (.own(let certificate, let key, let authorities), _):
+            let own = try await Self.reading("cert-file, key-file or trusted-ca-file") {
+                try await WatchedFiles.port(certificate: certificate, key: key, authorities: authorities)
+            }
+            (source, credentials) = (.own(own.0), own.1)
+        case (.ofFleet, let fleet?):
+            credentials = try await Self.reading("certs-dir") { try await PortCredentials(fleet.first) }
+            source = .fleet(fleet.files)
+        default: return nil
+        }
+        let tls = try PortTLS(credentials, oldest: settings.clients.oldestVersion, protocols: Self.protocols)
         var access: (files: WatchedFiles<SecurityFile, AccessFile>, first: AccessFile)?
-        if let path { access = try await Self.reading("access-file") { try await WatchedFiles.access(path) } }
-        (certificateFiles, accessFile, self.logger) = (files, access?.files, logger)
-        settings = Mutex(tls)
+        if let path = settings.clients.accessFile {
+            access = try await Self.reading("access-file") { try await WatchedFiles.access(path) }
+        }
+        (oldestVersion, accessFile, self.logger) = (settings.clients.oldestVersion, access?.files, logger)
+        current = Mutex(tls)
         rights = Mutex((access?.first, [:]))
-        if let complaint = credentials.complaint(at: .now) { logger.error("\(complaint)") }
+        if let complaint = credentials.complaint { logger.error("\(complaint)") }
     }
 
     private static func reading<Value>(_ setting: String, _ read: () async throws -> Value) async throws -> Value {
         do { return try await read() } catch { throw ServiceSettingError(setting, "\(error)") }
     }
 
-    private static func tls(with credentials: Credentials) async throws -> TLSSettings {
-        // This refuses a certificate that is not made for servers.
-        _ = try await PageCertificates(credentials)
-        // Clients of gRPC offer only HTTP/2. Those that offer both want JSON or a page.
-        return try TLSSettings(credentials, protocols: ["http/1.1", "h2"])
-    }
-
-    var tls: TLSSettings { settings.withLock { $0 } }
+    var tls: PortTLS { current.withLock { $0 } }
 
     /// `nil` without an access file.
     func grants(to name: CertifiedName) -> Grants? {
@@ -61,12 +80,18 @@ final class GatewaySecurity: Service {
     }
 
     private func followCertificates() async {
-        await certificateFiles.follow { result in
-            do {
-                let new = try await Self.tls(with: result.get())
-                settings.withLock { $0 = new }
-            } catch { logger.error("certs-dir: the certificate from before stays in use: \(error)") }
+        switch source {
+        case .fleet(let files): await files.follow { result in await renew { try await PortCredentials(result.get()) } }
+        case .own(let files): await files.follow { result in await renew { try result.get() } }
         }
+    }
+
+    private func renew(with credentials: () async throws -> PortCredentials) async {
+        do {
+            let new = try PortTLS(await credentials(), oldest: oldestVersion, protocols: Self.protocols)
+            current.withLock { $0 = new }
+            logger.info("the certificates of the clients' ports were read again")
+        } catch { logger.error("the certificates from before stay in use for clients: \(error)") }
     }
 
     private func followAccessFile() async {

@@ -8,7 +8,7 @@
 // For information on using the generated types, please see the documentation:
 //   https://github.com/apple/swift-protobuf/
 
-/// Members, status and alarms. Names and numbers of fields are those that etcd's clients send.
+/// Members, status, alarms and health. Names and numbers of fields are those that etcd's clients send.
 /// Run `make etcd-messages` after a change.
 
 import SwiftProtobuf
@@ -94,11 +94,26 @@ package nonisolated struct StatusResponse: Sendable {
 
   package var dbSizeInUse: Int64 = 0
 
+  package var storageVersion: String = String()
+
+  package var dbSizeQuota: Int64 = 0
+
+  /// It is always empty, since no downgrade is ever under way.
+  package var downgradeInfo: EmptyRequest {
+    get {_downgradeInfo ?? EmptyRequest()}
+    set {_downgradeInfo = newValue}
+  }
+  /// Returns true if `downgradeInfo` has been explicitly set.
+  package var hasDowngradeInfo: Bool {self._downgradeInfo != nil}
+  /// Clears the value of `downgradeInfo`. Subsequent reads from it will return its default value.
+  package mutating func clearDowngradeInfo() {self._downgradeInfo = nil}
+
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
   package init() {}
 
   fileprivate var _header: ResponseHeader? = nil
+  fileprivate var _downgradeInfo: EmptyRequest? = nil
 }
 
 package nonisolated struct Alarm: Sendable {
@@ -230,6 +245,95 @@ package nonisolated struct AlarmResponse: Sendable {
   fileprivate var _header: ResponseHeader? = nil
 }
 
+package nonisolated struct AuthenticateResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var header: ResponseHeader {
+    get {_header ?? ResponseHeader()}
+    set {_header = newValue}
+  }
+  /// Returns true if `header` has been explicitly set.
+  package var hasHeader: Bool {self._header != nil}
+  /// Clears the value of `header`. Subsequent reads from it will return its default value.
+  package mutating func clearHeader() {self._header = nil}
+
+  package var token: String = String()
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+
+  fileprivate var _header: ResponseHeader? = nil
+}
+
+package nonisolated struct HealthRequest: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var service: String = String()
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package init() {}
+}
+
+package nonisolated struct HealthResponse: Sendable {
+  // SwiftProtobuf.Message conformance is added in an extension below. See the
+  // `Message` and `Message+*Additions` files in the SwiftProtobuf library for
+  // methods supported on all messages.
+
+  package var status: HealthResponse.Status = .unknown
+
+  package var unknownFields = SwiftProtobuf.UnknownStorage()
+
+  package nonisolated enum Status: SwiftProtobuf.Enum, Swift.CaseIterable {
+    package typealias RawValue = Int
+    case unknown // = 0
+    case serving // = 1
+    case notServing // = 2
+    case serviceUnknown // = 3
+    case UNRECOGNIZED(Int)
+
+    package init() {
+      self = .unknown
+    }
+
+    package init?(rawValue: Int) {
+      switch rawValue {
+      case 0: self = .unknown
+      case 1: self = .serving
+      case 2: self = .notServing
+      case 3: self = .serviceUnknown
+      default: self = .UNRECOGNIZED(rawValue)
+      }
+    }
+
+    package var rawValue: Int {
+      switch self {
+      case .unknown: return 0
+      case .serving: return 1
+      case .notServing: return 2
+      case .serviceUnknown: return 3
+      case .UNRECOGNIZED(let i): return i
+      }
+    }
+
+    // The compiler won't synthesize support with the UNRECOGNIZED case.
+    package static let allCases: [HealthResponse.Status] = [
+      .unknown,
+      .serving,
+      .notServing,
+      .serviceUnknown,
+    ]
+
+  }
+
+  package init() {}
+}
+
 /// What a gateway stores in the tree about itself. Clients never see it.
 package nonisolated struct GatewayAnnouncement: Sendable {
   // SwiftProtobuf.Message conformance is added in an extension below. See the
@@ -243,6 +347,9 @@ package nonisolated struct GatewayAnnouncement: Sendable {
   package var home: String = String()
 
   package var peerUrls: [String] = []
+
+  /// The cluster that it was made in. A restored cluster has another ID. Before 0.4 it is 0.
+  package var clusterID: UInt64 = 0
 
   package var unknownFields = SwiftProtobuf.UnknownStorage()
 
@@ -337,7 +444,7 @@ nonisolated extension MemberListResponse: SwiftProtobuf.Message, SwiftProtobuf._
 
 nonisolated extension StatusResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = "StatusResponse"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}header\0\u{1}version\0\u{1}dbSize\0\u{1}leader\0\u{1}raftIndex\0\u{1}raftTerm\0\u{1}raftAppliedIndex\0\u{1}errors\0\u{1}dbSizeInUse\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}header\0\u{1}version\0\u{1}dbSize\0\u{1}leader\0\u{1}raftIndex\0\u{1}raftTerm\0\u{1}raftAppliedIndex\0\u{1}errors\0\u{1}dbSizeInUse\0\u{2}\u{2}storageVersion\0\u{1}dbSizeQuota\0\u{1}downgradeInfo\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -354,6 +461,9 @@ nonisolated extension StatusResponse: SwiftProtobuf.Message, SwiftProtobuf._Mess
       case 7: try { try decoder.decodeSingularUInt64Field(value: &self.raftAppliedIndex) }()
       case 8: try { try decoder.decodeRepeatedStringField(value: &self.errors) }()
       case 9: try { try decoder.decodeSingularInt64Field(value: &self.dbSizeInUse) }()
+      case 11: try { try decoder.decodeSingularStringField(value: &self.storageVersion) }()
+      case 12: try { try decoder.decodeSingularInt64Field(value: &self.dbSizeQuota) }()
+      case 13: try { try decoder.decodeSingularMessageField(value: &self._downgradeInfo) }()
       default: break
       }
     }
@@ -391,6 +501,15 @@ nonisolated extension StatusResponse: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if self.dbSizeInUse != 0 {
       try visitor.visitSingularInt64Field(value: self.dbSizeInUse, fieldNumber: 9)
     }
+    if !self.storageVersion.isEmpty {
+      try visitor.visitSingularStringField(value: self.storageVersion, fieldNumber: 11)
+    }
+    if self.dbSizeQuota != 0 {
+      try visitor.visitSingularInt64Field(value: self.dbSizeQuota, fieldNumber: 12)
+    }
+    try { if let v = self._downgradeInfo {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 13)
+    } }()
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -404,6 +523,9 @@ nonisolated extension StatusResponse: SwiftProtobuf.Message, SwiftProtobuf._Mess
     if lhs.raftAppliedIndex != rhs.raftAppliedIndex {return false}
     if lhs.errors != rhs.errors {return false}
     if lhs.dbSizeInUse != rhs.dbSizeInUse {return false}
+    if lhs.storageVersion != rhs.storageVersion {return false}
+    if lhs.dbSizeQuota != rhs.dbSizeQuota {return false}
+    if lhs._downgradeInfo != rhs._downgradeInfo {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }
@@ -531,9 +653,112 @@ nonisolated extension AlarmResponse: SwiftProtobuf.Message, SwiftProtobuf._Messa
   }
 }
 
+nonisolated extension AuthenticateResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = "AuthenticateResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}header\0\u{1}token\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularMessageField(value: &self._header) }()
+      case 2: try { try decoder.decodeSingularStringField(value: &self.token) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    // The use of inline closures is to circumvent an issue where the compiler
+    // allocates stack space for every if/case branch local when no optimizations
+    // are enabled. https://github.com/apple/swift-protobuf/issues/1034 and
+    // https://github.com/apple/swift-protobuf/issues/1182
+    try { if let v = self._header {
+      try visitor.visitSingularMessageField(value: v, fieldNumber: 1)
+    } }()
+    if !self.token.isEmpty {
+      try visitor.visitSingularStringField(value: self.token, fieldNumber: 2)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: AuthenticateResponse, rhs: AuthenticateResponse) -> Bool {
+    if lhs._header != rhs._header {return false}
+    if lhs.token != rhs.token {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension HealthRequest: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = "HealthRequest"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}service\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularStringField(value: &self.service) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if !self.service.isEmpty {
+      try visitor.visitSingularStringField(value: self.service, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: HealthRequest, rhs: HealthRequest) -> Bool {
+    if lhs.service != rhs.service {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension HealthResponse: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
+  package static let protoMessageName: String = "HealthResponse"
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}status\0")
+
+  package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
+    while let fieldNumber = try decoder.nextFieldNumber() {
+      // The use of inline closures is to circumvent an issue where the compiler
+      // allocates stack space for every case branch when no optimizations are
+      // enabled. https://github.com/apple/swift-protobuf/issues/1034
+      switch fieldNumber {
+      case 1: try { try decoder.decodeSingularEnumField(value: &self.status) }()
+      default: break
+      }
+    }
+  }
+
+  package func traverse<V: SwiftProtobuf.Visitor>(visitor: inout V) throws {
+    if self.status != .unknown {
+      try visitor.visitSingularEnumField(value: self.status, fieldNumber: 1)
+    }
+    try unknownFields.traverse(visitor: &visitor)
+  }
+
+  package static func ==(lhs: HealthResponse, rhs: HealthResponse) -> Bool {
+    if lhs.status != rhs.status {return false}
+    if lhs.unknownFields != rhs.unknownFields {return false}
+    return true
+  }
+}
+
+nonisolated extension HealthResponse.Status: SwiftProtobuf._ProtoNameProviding {
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{2}\0UNKNOWN\0\u{1}SERVING\0\u{1}NOT_SERVING\0\u{1}SERVICE_UNKNOWN\0")
+}
+
 nonisolated extension GatewayAnnouncement: SwiftProtobuf.Message, SwiftProtobuf._MessageImplementationBase, SwiftProtobuf._ProtoNameProviding {
   package static let protoMessageName: String = "GatewayAnnouncement"
-  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}client_url\0\u{1}home\0\u{3}peer_urls\0")
+  package static let _protobuf_nameMap = SwiftProtobuf._NameMap(bytecode: "\0\u{1}name\0\u{3}client_url\0\u{1}home\0\u{3}peer_urls\0\u{3}cluster_id\0")
 
   package mutating func decodeMessage<D: SwiftProtobuf.Decoder>(decoder: inout D) throws {
     while let fieldNumber = try decoder.nextFieldNumber() {
@@ -545,6 +770,7 @@ nonisolated extension GatewayAnnouncement: SwiftProtobuf.Message, SwiftProtobuf.
       case 2: try { try decoder.decodeSingularStringField(value: &self.clientURL) }()
       case 3: try { try decoder.decodeSingularStringField(value: &self.home) }()
       case 4: try { try decoder.decodeRepeatedStringField(value: &self.peerUrls) }()
+      case 5: try { try decoder.decodeSingularUInt64Field(value: &self.clusterID) }()
       default: break
       }
     }
@@ -563,6 +789,9 @@ nonisolated extension GatewayAnnouncement: SwiftProtobuf.Message, SwiftProtobuf.
     if !self.peerUrls.isEmpty {
       try visitor.visitRepeatedStringField(value: self.peerUrls, fieldNumber: 4)
     }
+    if self.clusterID != 0 {
+      try visitor.visitSingularUInt64Field(value: self.clusterID, fieldNumber: 5)
+    }
     try unknownFields.traverse(visitor: &visitor)
   }
 
@@ -571,6 +800,7 @@ nonisolated extension GatewayAnnouncement: SwiftProtobuf.Message, SwiftProtobuf.
     if lhs.clientURL != rhs.clientURL {return false}
     if lhs.home != rhs.home {return false}
     if lhs.peerUrls != rhs.peerUrls {return false}
+    if lhs.clusterID != rhs.clusterID {return false}
     if lhs.unknownFields != rhs.unknownFields {return false}
     return true
   }

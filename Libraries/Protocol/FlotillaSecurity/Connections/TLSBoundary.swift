@@ -31,6 +31,8 @@ package final class TLSBoundary: ChannelDuplexHandler {
     private let openedPromise: EventLoopPromise<Void>
     /// What an error means, if it is about certificates.
     private let explain: (any Error) -> TLSFailure?
+    private let identify: (NIOSSLCertificate?) throws -> CertifiedName?
+    private var isOpen = false
     private var unflushedBytes = 0
     /// Whether the user has closed the connection. For the user it ends with that, as a plain one does, but TLS waits for the
     /// other side's goodbye.
@@ -39,8 +41,15 @@ package final class TLSBoundary: ChannelDuplexHandler {
     private let limit: TimeAmount?
     private var timer: Scheduled<Void>?
 
-    /// - Parameter explain: returns `nil` for errors that need no other words.
-    init(on loop: any EventLoop, limit: TimeAmount? = nil, explain: @escaping (any Error) -> TLSFailure?) {
+    /// - Parameters:
+    ///   - identify: reads the name from a verified certificate. If it throws, the connection does not open.
+    ///   - explain: returns `nil` for errors that need no other words.
+    init(
+        on loop: any EventLoop, limit: TimeAmount? = nil,
+        identify: @escaping (NIOSSLCertificate?) throws -> CertifiedName? = TLSBoundary.nameInFleet,
+        explain: @escaping (any Error) -> TLSFailure?
+    ) {
+        self.identify = identify
         self.limit = limit
         openedPromise = loop.makePromise()
         opened = openedPromise.futureResult
@@ -63,26 +72,28 @@ package final class TLSBoundary: ChannelDuplexHandler {
     package func handlerRemoved(context: ChannelHandlerContext) {
         timer?.cancel()
         // This does nothing if it has opened, or failed before.
-        openedPromise.fail(
-            TLSFailure("the other side has closed the connection before it was encrypted", isFinal: false))
+        openedPromise.fail(TLSFailure.hangUp)
     }
 
     package func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
-        guard let event = event as? TLSUserEvent, case .handshakeCompleted = event, name == nil else {
+        guard let event = event as? TLSUserEvent, case .handshakeCompleted = event, !isOpen else {
             return context.fireUserInboundEventTriggered(event)
         }
         do {
-            guard let shown = try context.pipeline.syncOperations.nioSSL_peerCertificate() else {
-                throw TLSFailure("the other side has shown no certificate")
-            }
-            name = try shown.certifiedName(at: .now)
+            name = try identify(context.pipeline.syncOperations.nioSSL_peerCertificate())
         } catch {
             let problem = (error as? CertificateProblem)?.text("the certificate of the other side", authorities: "")
             return fail(problem.map { TLSFailure($0) } ?? error, context)
         }
         timer?.cancel()
+        isOpen = true
         context.fireChannelActive()
         openedPromise.succeed()
+    }
+
+    static func nameInFleet(_ shown: NIOSSLCertificate?) throws -> CertifiedName {
+        guard let shown else { throw TLSFailure("the other side has shown no certificate") }
+        return try shown.certifiedName(at: .now)
     }
 
     /// The first error has the reason.
@@ -93,7 +104,7 @@ package final class TLSBoundary: ChannelDuplexHandler {
     }
 
     package func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        guard name != nil else { return fail(error, context) }
+        guard isOpen else { return fail(error, context) }
         // Its user has told why already.
         guard !isClosed else { return context.close(promise: nil) }
         // Whoever closes a connection in a hurry does not say goodbye. A frame that was cut off is noticed anyway.
@@ -102,7 +113,7 @@ package final class TLSBoundary: ChannelDuplexHandler {
     }
 
     package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        if name != nil, !isClosed { context.fireChannelRead(data) }
+        if isOpen, !isClosed { context.fireChannelRead(data) }
     }
 
     package func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {

@@ -26,3 +26,10 @@ extension Channel {
         }
     }
 }
+
+extension TLSFailure {
+    static let hangUp = TLSFailure("the other side has closed the connection before it was encrypted", isFinal: false)
+
+    /// Whether the other side has left without a word, as probes of a port do.
+    package var isHangUp: Bool { description == Self.hangUp.description }
+}

@@ -3,18 +3,26 @@ import FlotillaMachines
 import FlotillaWire
 
 /// A place in the changes of a selection, for one task. It leaves its feed when it is released.
-final class WatchCursor: Sendable {
+package final class WatchCursor: Sendable {
     private let origin: WatchOrigin
-    private let selection: TreeSelection
+    /// Set if it has only some of the keys of its ranges.
+    private let selection: TreeSelection?
     private let signal = Signal()
     private let watch: FeedSubscription
 
     /// - Parameter wantsProgress: whether it also gets empty pages, when only other keys have changed.
     init(_ origin: WatchOrigin, _ selection: TreeSelection, from start: Tree.Position, wantsProgress: Bool) {
         self.origin = origin
-        self.selection = selection
+        self.selection = selection.filter == nil ? nil : selection
         watch = FeedSubscription(
             origin, selection.ranges, from: start, wantsProgress: wantsProgress, wake: signal.raise)
+    }
+
+    /// Follows whole ranges, from the revision after the origin.
+    package init(after origin: WatchOrigin, in ranges: [Tree.KeyRange]) {
+        self.origin = origin
+        selection = nil
+        watch = FeedSubscription(origin, ranges, from: Tree.Position(revision: origin.revision + 1), wake: signal.raise)
     }
 
     var feed: ChangeFeed { watch.feed }
@@ -24,10 +32,10 @@ final class WatchCursor: Sendable {
     func setHurries(_ hurries: Bool) { watch.setHurries(hurries) }
 
     /// Waits for the next changes. The page may be empty.
-    func next() async throws -> Tree.ChangePage {
+    package func next() async throws -> Tree.ChangePage {
         do {
             var page = try await nextOfRanges()
-            if selection.filter != nil { page.changes.removeAll { !selection.contains($0.key) } }
+            if let selection { page.changes.removeAll { !selection.contains($0.key) } }
             if let change = page.changes.first(where: \.lacksOld) {
                 throw FlotillaError(Tree.Refusal(compacted: change.revision - 1, oldest: change.revision))
             }

@@ -15,7 +15,7 @@ extension Call {
     }
 
     func transact(_ request: TxnRequest) async throws -> TxnResponse {
-        let operation = try request.checkedOperation()
+        let operation = try request.checkedOperation(within: limits)
         let ranges: [RangeRequest] = (request.success + request.failure).compactMap {
             if case .requestRange(let range)? = $0.request { range } else { nil }
         }
@@ -36,7 +36,8 @@ extension Call {
 
     /// Decides the compares first, and then reads each range at that revision.
     private func readInPages(_ request: TxnRequest, mayBeStale: Bool) async throws -> TxnResponse {
-        let compares = Tree.Query.perform(.transaction(try Tree.Transaction(request, skipsRanges: true)))
+        let compares = Tree.Query.perform(
+            .transaction(try Tree.Transaction(request, room: limits.operations, skipsRanges: true)))
         var response = try response(to: await link.ask(compares, mayBeStale: mayBeStale).answer)
         for (position, operation) in (response.succeeded ? request.success : request.failure).enumerated() {
             var pinned = operation.requestRange
@@ -53,8 +54,8 @@ extension Call {
 
 extension TxnRequest {
     /// The error has no type, because the optimizer of Swift 6.3 would crash in async callers.
-    fileprivate func checkedOperation() throws -> Tree.Operation {
-        let operation = Tree.Operation.transaction(try Tree.Transaction(self))
+    fileprivate func checkedOperation(within limits: RequestLimits) throws -> Tree.Operation {
+        let operation = Tree.Operation.transaction(try Tree.Transaction(self, room: limits.operations))
         try operation.check()
         return operation
     }

@@ -3,11 +3,14 @@ import Flotilla
 import FlotillaAccess
 import SwiftProtobuf
 
-/// What a running call works with. Its client may read the store.
+/// What a running call works with. Its client has the right that the method needs.
 struct Call: Sendable {
     let caller: EtcdClient
+    let head: CallHead
     let link: StoreLink
     let memory: Reservation
+
+    var limits: RequestLimits { caller.tenant.settings.limits }
 
     /// Sends a command, if the client may write.
     ///

@@ -4,7 +4,9 @@ import Flotilla
 struct EtcdError: Error, Equatable {
     enum Code: Int {
         case canceled = 1
+        case unknown = 2
         case invalidArgument = 3
+        case deadlineExceeded = 4
         case notFound = 5
         case permissionDenied = 7
         case resourceExhausted = 8
@@ -23,7 +25,8 @@ struct EtcdError: Error, Equatable {
             case .resourceExhausted: 429
             case .failedPrecondition: 412
             case .unimplemented: 501
-            case .internalError: 500
+            case .unknown, .internalError: 500
+            case .deadlineExceeded: 504
             case .unavailable: 503
             }
         }
@@ -35,6 +38,13 @@ struct EtcdError: Error, Equatable {
     init(_ code: Code, _ message: String) { (self.code, self.message) = (code, message) }
     private init(_ code: Code, etcd text: String) { self.init(code, "etcdserver: " + text) }
 
+    static let canceled = Self(.canceled, "context canceled")
+    static let deadlineExceeded = Self(.deadlineExceeded, "context deadline exceeded")
+    static let noRequest = Self(.invalidArgument, "the call has no request")
+    static let sessionExpired = Self(.unknown, "mutex: session is expired")
+    static let notElected = Self(.unknown, "election: not leader")
+    static let nobodyElected = Self(.unknown, "election: no leader")
+    static let noLeadership = Self(.unknown, #""leader" field must be provided"#)
     static let emptyKey = Self(.invalidArgument, etcd: "key is not provided")
     static let keyNotFound = Self(.invalidArgument, etcd: "key not found")
     static let valueProvided = Self(.invalidArgument, etcd: "value is provided")
@@ -66,7 +76,7 @@ struct EtcdError: Error, Equatable {
         case let error as EtcdError: self = error
         case let refusal as Tree.Refusal: self.init(refusal: refusal)
         case let error as FlotillaError: self.init(failure: error)
-        case is CancellationError: self.init(.canceled, "context canceled")
+        case is CancellationError: self = .canceled
         default: self.init(.internalError, "\(error)")
         }
     }
@@ -89,6 +99,7 @@ struct EtcdError: Error, Equatable {
         case .noLeader, .notLeader, .transferring, .unreachable, .unknownServer, .unknownCluster, .deleted:
             self = .noLeader
         case .timeout, .outcomeUnknown, .replyGone, .sessionExpired: self = .timedOut
+        case .compacted: self = .compacted
         case .noRoom: self = .noSpace
         case .busy: self = .tooManyRequests
         case .tooLarge: self = .requestTooLarge

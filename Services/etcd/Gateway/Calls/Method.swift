@@ -1,4 +1,5 @@
 import EtcdMessages
+import FlotillaAccess
 import SwiftProtobuf
 
 /// One call of etcd's API. It takes and gives protobuf; JSON is converted on the way.
@@ -11,24 +12,34 @@ final class Method: Sendable {
         case stream(@Sendable (Call, RequestStream, @escaping Send) async throws -> Void)
     }
 
-    /// Such as `KV/Range`.
+    /// Such as `KV/Range`. It begins with its package, unless that is `etcdserverpb`.
     let name: String
     let request: any Message.Type
     let response: any Message.Type
     let handler: Handler
+    /// What a client needs to begin the call. Commands need `write` in any case.
+    let right: Right
+    /// Whether the call may wait for other clients, without a limit.
+    let mayWait: Bool
     /// Its paths for JSON, below `/v3/`.
     private let paths: [String]
 
     private init(
-        _ name: String, _ paths: [String], _ request: any Message.Type, _ response: any Message.Type, _ handler: Handler
+        _ name: String, _ paths: [String], _ request: any Message.Type, _ response: any Message.Type,
+        needs right: Right = .read, mayWait: Bool = false, _ handler: Handler
     ) {
         (self.name, self.paths, self.request, self.response, self.handler) = (name, paths, request, response, handler)
+        self.right = right
+        self.mayWait = if case .stream = handler { true } else { mayWait }
     }
 
     private static func unary<Request: Message, Response: Message>(
-        _ name: String, _ paths: String..., body: @escaping @Sendable (Call, Request) async throws -> Response
+        _ name: String, _ paths: String..., needs right: Right = .read, mayWait: Bool = false,
+        body: @escaping @Sendable (Call, Request) async throws -> Response
     ) -> Method {
-        Method(name, paths, Request.self, Response.self, .unary { try await body($0, Request(request: $1)).encoded() })
+        Method(
+            name, paths, Request.self, Response.self, needs: right, mayWait: mayWait,
+            .unary { try await body($0, Request(request: $1)).encoded() })
     }
 
     var isStream: Bool { if case .stream = handler { true } else { false } }
@@ -39,7 +50,9 @@ final class Method: Sendable {
             .unary { try await $0.range(RangeRequest(request: $1)) }),
         unary("KV/Put", "kv/put") { try await $0.put($1) },
         unary("KV/DeleteRange", "kv/deleterange") { try await $0.delete($1) },
-        unary("KV/Txn", "kv/txn") { try await $0.transact($1) },
+        Method(
+            "KV/Txn", ["kv/txn"], TxnRequest.self, TxnResponse.self,
+            .unary { try await $0.transact(TxnRequest(bounded: $1)).encoded() }),
         unary("KV/Compact", "kv/compaction") { try await $0.compact($1) },
         Method(
             "Watch/Watch", ["watch"], WatchRequest.self, WatchResponse.self,
@@ -55,23 +68,39 @@ final class Method: Sendable {
         unary("Maintenance/Status", "maintenance/status") { try await $0.status($1) },
         unary("Maintenance/Alarm", "maintenance/alarm") { try await $0.alarms($1) },
         unary("Maintenance/Defragment", "maintenance/defragment") { (_, _: EmptyRequest) in EmptyResponse() },
-        unary("Auth/Authenticate", "auth/authenticate") { (_, _: EmptyRequest) -> EmptyResponse in
-            throw EtcdError.noAuthentication
+        unary("Auth/Authenticate", "auth/authenticate", needs: .observe) { try $0.authenticate($1) },
+        unary("Auth/AuthStatus", "auth/status", needs: .observe) { $0.authenticationStatus($1) },
+        unary("v3lockpb.Lock/Lock", "lock/lock", needs: .write, mayWait: true) { try await $0.lock($1) },
+        unary("v3lockpb.Lock/Unlock", "lock/unlock") { try await $0.unlock($1) },
+        unary("v3electionpb.Election/Campaign", "election/campaign", needs: .write, mayWait: true) {
+            try await $0.campaign($1)
         },
+        unary("v3electionpb.Election/Proclaim", "election/proclaim") { try await $0.proclaim($1) },
+        unary("v3electionpb.Election/Resign", "election/resign") { try await $0.resign($1) },
+        unary("v3electionpb.Election/Leader", "election/leader") { try await $0.leader($1) },
+        Method(
+            "v3electionpb.Election/Observe", ["election/observe"], ClaimRequest.self, LeaderResponse.self,
+            .stream { try await $0.observe($1, send: $2) }),
+        unary("grpc.health.v1.Health/Check", needs: .observe) { try await $0.checkHealth($1) },
+        Method(
+            "grpc.health.v1.Health/Watch", [], HealthRequest.self, HealthResponse.self, needs: .observe,
+            .stream { try await $0.watchHealth($1, send: $2) }),
     ]
 
-    private static let byName = Dictionary(uniqueKeysWithValues: all.map { ("/etcdserverpb.\($0.name)", $0) })
+    private static let byName = Dictionary(
+        uniqueKeysWithValues: all.map { ($0.name.contains(".") ? "/\($0.name)" : "/etcdserverpb.\($0.name)", $0) })
 
     /// What to use in place of the calls that are not served, by the beginning of their paths.
     private static let replacements: [(grpc: String, json: String, advice: String)] = [
-        ("/etcdserverpb.Auth/", "auth/", "there are no users; use 'flotilla certs' and an access file"),
+        (
+            "/etcdserverpb.Auth/", "auth/",
+            "there are no users; use client certificates (see 'flotilla certs') and an access file"
+        ),
         ("/etcdserverpb.Cluster/", "cluster/member/", "change members with 'flotilla member'"),
         ("/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "make backups with 'flotilla-archiver'"),
         ("/etcdserverpb.Maintenance/Hash", "maintenance/hash", "members compare themselves; see 'flotilla overview'"),
         ("/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer", "use 'flotilla transfer-leadership'"),
         ("/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", "see 'flotilla upgrade'"),
-        ("/v3lockpb.", "lock/", "use the lock of your etcd client, or 'flotilla lock'"),
-        ("/v3electionpb.", "election/", "use the election of your etcd client, or 'flotilla lock'"),
     ]
 
     static func at(grpcPath path: String) throws -> Method {

@@ -6,18 +6,14 @@ final class RequestStream: Sendable {
     private struct State {
         var waiting: [Encoded] = []
         var isFinished = false
-        var failure: EtcdError?
     }
 
-    /// Whether the client wants an error when the cluster has no leader.
-    let needsLeader: Bool
     /// Wakes the call's task.
     let signal = Signal()
-    private let failed = Signal()
     private let memory: Reservation
     private let state = Mutex(State())
 
-    init(needsLeader: Bool, memory: Reservation) { (self.needsLeader, self.memory) = (needsLeader, memory) }
+    init(memory: Reservation) { self.memory = memory }
 
     private static func cost(of request: Encoded) -> Int { request.count + 64 }
 
@@ -45,22 +41,14 @@ final class RequestStream: Sendable {
         return (requests, isFinished && !hasMore)
     }
 
-    /// Ends the call, whatever it is waiting for.
-    func fail(with error: EtcdError) {
-        state.withLock { $0.failure = $0.failure ?? error }
-        failed.raise()
-    }
-
-    /// Runs the call until it returns or `fail` is called.
-    func run(_ body: @escaping @Sendable () async throws -> Void) async throws {
-        try await withThrowingTaskGroup(of: Void.self) { group in
-            group.addTask(operation: body)
-            group.addTask { [self] in
-                await failed.wait()
-                throw state.withLock { $0.failure } ?? EtcdError(CancellationError())
-            }
-            try await group.next()
-            group.cancelAll()
+    /// Waits for the request of a call in which only the answers are a stream.
+    func only() async throws -> Encoded {
+        while await signal.wait() {
+            let (requests, isLast) = take()
+            guard requests.count <= 1 else { throw EtcdError(.invalidArgument, "the call takes only one request") }
+            if let request = requests.first { return request }
+            if isLast { throw EtcdError.noRequest }
         }
+        throw CancellationError()
     }
 }

@@ -94,7 +94,7 @@ extension Tree.Transaction {
     /// - Parameters:
     ///   - room: the longest list that it may have.
     ///   - skipsRanges: whether ranges only have their revisions checked.
-    init(_ request: TxnRequest, room: Int = RequestLimits.operations, skipsRanges: Bool = false) throws {
+    init(_ request: TxnRequest, room: Int, skipsRanges: Bool = false) throws {
         let left = room - max(request.compare.count, request.success.count, request.failure.count)
         guard left >= 0 else { throw EtcdError.tooManyOperations }
         func translate(_ operation: RequestOp) throws -> [Tree.Operation] {
@@ -116,5 +116,5 @@ extension Tree.Transaction {
 }
 
 extension Data {
-    fileprivate var buffer: ByteBuffer { withUnsafeBytes { ByteBuffer(bytes: $0) } }
+    var buffer: ByteBuffer { withUnsafeBytes { ByteBuffer(bytes: $0) } }
 }

@@ -1,11 +1,12 @@
 import Flotilla
 import FlotillaAccess
+import NIOCore
 
 /// The client of one connection. Both transports run their calls through it.
 final class EtcdClient: Sendable {
     let tenant: Tenant
     let backlog: Backlog
-    /// `nil` without TLS.
+    /// `nil` without a certificate that names the client.
     private let identity: (name: CertifiedName, security: GatewaySecurity)?
 
     init(of tenant: Tenant, identity: (name: CertifiedName, security: GatewaySecurity)?) {
@@ -21,12 +22,17 @@ final class EtcdClient: Sendable {
     }
 
     /// Runs a call with one answer. The answer is part of `memory` afterwards.
-    func answer(_ request: Encoded, to method: Method, memory: Reservation) async throws -> Encoded {
-        guard case .unary(let handle) = method.handler else { throw Tree.Outcome.unexpected }
-        try require(.read)
-        let start = ContinuousClock.now
-        defer { tenant.meter.note(duration: .now - start) }
-        let answer = try await handle(Call(caller: self, link: tenant.link(), memory: memory), request)
+    func answer(_ request: Encoded, to head: CallHead, memory: Reservation) async throws -> Encoded {
+        guard case .unary(let handle) = head.method.handler else { throw Tree.Outcome.unexpected }
+        let answer: Encoded
+        if head.method.mayWait {
+            answer = try await WaitingCall(head, of: self).run { [self] in
+                try await handle(begin(head, memory), request)
+            }
+        } else {
+            defer { tenant.meter.note(duration: .now() - head.start) }
+            answer = try await handle(begin(head, memory), request)
+        }
         // A write has taken effect by now, so the error must not say that it was refused.
         do { try memory.add(max(0, answer.count - Reservation.callBytes)) } catch { throw EtcdError.timedOut }
         return answer
@@ -34,14 +40,11 @@ final class EtcdClient: Sendable {
 
     /// Runs a streaming call to its end.
     func serve(
-        _ stream: RequestStream, of method: Method, memory: Reservation, send: @escaping Method.Send
+        _ stream: RequestStream, of head: CallHead, memory: Reservation, send: @escaping Method.Send
     ) async throws {
-        guard case .stream(let handle) = method.handler else { throw Tree.Outcome.unexpected }
-        try require(.read)
-        try tenant.add(stream, of: self)
-        defer { tenant.remove(stream) }
-        try await stream.run { [self] in
-            try await handle(Call(caller: self, link: tenant.link(), memory: memory), stream) { [backlog] answers in
+        guard case .stream(let handle) = head.method.handler else { throw Tree.Outcome.unexpected }
+        try await WaitingCall(head, of: self).run { [self] in
+            try await handle(begin(head, memory), stream) { [backlog] answers in
                 let bytes = answers.reduce(0) { $0 + $1.count }
                 try memory.add(bytes)
                 backlog.add(bytes)
@@ -50,5 +53,11 @@ final class EtcdClient: Sendable {
                 memory.remove(bytes)
             }
         }
+    }
+
+    private func begin(_ head: CallHead, _ memory: Reservation) async throws -> Call {
+        try require(head.method.right)
+        if head.needsLeader { try await tenant.requireLeader() }
+        return Call(caller: self, head: head, link: try await tenant.link(), memory: memory)
     }
 }

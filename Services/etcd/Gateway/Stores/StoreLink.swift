@@ -11,7 +11,8 @@ final class StoreLink: Sendable {
     }
 
     let tree: ClusterClient<Tree>
-    let own: GatewayAnnouncement
+    let members: MemberList
+    let alarm = SpaceAlarm()
     let events = EventCache()
     /// Long answers are collected one after the other. Side by side they would fill the buffer before any is whole.
     /// These turns pass on after a second, so a slow client can't keep them.
@@ -24,12 +25,12 @@ final class StoreLink: Sendable {
     /// More commands at a time would gain no speed, and renewals of leases would wait behind them.
     private let commands: AsyncSemaphore
     private let clusterID: UInt64
-    private let memberID: UInt64
+    let memberID: UInt64
     private let seen = Mutex(Seen())
 
     /// - Parameter tree: it must be pinned.
-    init(to tree: ClusterClient<Tree>, as own: GatewayAnnouncement) {
-        (self.tree, self.own, memberID, clusterID) = (tree, own, own.memberID, max(1, tree.identity?.high ?? 0))
+    init(to tree: ClusterClient<Tree>, _ members: MemberList) {
+        (self.tree, self.members, memberID, clusterID) = (tree, members, members.own.memberID, members.own.clusterID)
         let loop = tree.client.eventLoop
         (longRanges, longRevisions) = (
             AsyncSemaphore(2, longest: .seconds(1), on: loop), AsyncSemaphore(1, longest: .seconds(1), on: loop)
@@ -56,9 +57,14 @@ final class StoreLink: Sendable {
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
         let semaphore: AsyncSemaphore? =
             if case .keepAlive = command { nil } else { command.mayScan ? scans : commands }
-        let result = try await semaphore.take(within: RequestLimits.time) { try await tree.process(command) }
-        try accept(result.reply, result.index, result.term)
-        return result.reply
+        do {
+            let result = try await semaphore.take(within: RequestLimits.time) { try await tree.process(command) }
+            try accept(result.reply, result.index, result.term)
+            return result.reply
+        } catch let error as FlotillaError where error.code == .noRoom {
+            alarm.noteRefusalOfNodes()
+            throw error
+        }
     }
 
     /// - Parameter mayBeStale: whether any member may answer that has all that this gateway has shown.

@@ -1,6 +1,7 @@
 import CFlotilla
 import Flotilla
 import FlotillaServing
+import NIOCore
 import Synchronization
 
 /// What the gateway counts for one store.
@@ -14,7 +15,7 @@ final class StoreMeter: Sendable {
 
     private static let bounds = [0.000_5, 0.001, 0.002_5, 0.005, 0.01, 0.025, 0.1, 0.25, 1, 5]
     /// These are shown from the start, so that Prometheus sees their first rise.
-    private static let usualCodes = [0, 8, 13, 14]
+    private static let usualCodes = [0, 4, 8, 13, 14]
 
     let memory: GatewayMemory
     let bufferLimit: Int
@@ -31,8 +32,8 @@ final class StoreMeter: Sendable {
 
     func noteEnd(with error: EtcdError?) { counts.withLock { $0.calls[error?.code.rawValue ?? 0] += 1 } }
 
-    func note(duration: Duration) {
-        let seconds = duration / .seconds(1)
+    func note(duration: TimeAmount) {
+        let seconds = Double(duration.nanoseconds) / 1e9
         counts.withLock { counts in
             counts.durations[Self.bounds.firstIndex { seconds <= $0 } ?? Self.bounds.count] += 1
             counts.seconds += seconds
@@ -58,7 +59,8 @@ final class StoreMeter: Sendable {
                 labels + [("code", "\(code)")], Double(count))
         }
         text.add(
-            "flotilla_etcd_call_seconds", histogram: "Duration of calls, without streams.", labels, bounds: Self.bounds,
+            "flotilla_etcd_call_seconds", histogram: "Duration of calls, without streams and waits for locks.", labels,
+            bounds: Self.bounds,
             counts: counts.durations, sum: counts.seconds)
         func add(_ name: String, _ kind: MetricsText.Kind, _ help: String, _ value: borrowing Atomic<Int>) {
             text.add("flotilla_etcd_" + name, kind, help, labels, Double(value.load(ordering: .relaxed)))

@@ -11,7 +11,8 @@ final class Tenant: Sendable {
     private struct State {
         var link: StoreLink?
         var failure = EtcdError.noLeader
-        var streams: [ObjectIdentifier: (stream: RequestStream, caller: EtcdClient)] = [:]
+        var waiting: [ObjectIdentifier: WaitingCall] = [:]
+        var leader = LeaderRecord()
         var isStopping = false
         /// Whether the store was linked, and has not turned out to be gone since.
         var isReady = false
@@ -20,13 +21,13 @@ final class Tenant: Sendable {
     let name: ClusterName
     let settings: GatewaySettings
     let meter: StoreMeter
-    private let url: String
+    let port: GatewaySettings.Port
     private let client: FlotillaClient
-    private let logger: Logger
+    let logger: Logger
     private let state = Mutex(State())
 
     init(
-        _ name: ClusterName, at url: String, on loop: any EventLoop, _ settings: GatewaySettings,
+        _ name: ClusterName, at port: GatewaySettings.Port, on loop: any EventLoop, _ settings: GatewaySettings,
         _ memory: GatewayMemory, _ logger: Logger
     ) throws {
         var configuration = ClientConfiguration()
@@ -37,13 +38,13 @@ final class Tenant: Sendable {
         self.logger = configuration.logger
         configuration.logger.logLevel = max(logger.logLevel, .notice)
         client = try FlotillaClient(endpoints: settings.endpoints, configuration: configuration)
-        (self.name, self.url, self.settings) = (name, url, settings)
+        (self.name, self.port, self.settings) = (name, port, settings)
         meter = StoreMeter(bufferLimit: settings.bufferBytes, in: memory)
     }
 
     /// Serves until its task is cancelled.
     func run() async {
-        async let supervision: Void = superviseStreams()
+        async let supervision: Void = superviseWaitingCalls()
         await stayLinked()
         await supervision
         await client.endSessions(timeout: .seconds(1))
@@ -66,7 +67,25 @@ final class Tenant: Sendable {
 
     /// Whether a leader answers within a second. Any error counts as no answer.
     func hasLeader() async -> Bool {
-        (try? await link(within: .seconds(1)).ask(.revision, timeout: .seconds(1))) != nil
+        let hasAnswered = (try? await link(within: .seconds(1)).ask(.revision, timeout: .seconds(1))) != nil
+        if !Task.isCancelled { state.withLock { $0.leader.note(hasAnswered: hasAnswered, at: .now()) } }
+        return hasAnswered
+    }
+
+    /// Throws at once if the leader is known to be silent.
+    func requireLeader() async throws {
+        let known = state.withLock { $0.leader.hasLeader(at: .now()) }
+        let hasLeader = if let known { known } else { await hasLeader() }
+        if !hasLeader { throw EtcdError.noLeader }
+    }
+
+    /// The tree's status from any member that answers in time; `nil` if none does, whatever the error is.
+    func recentStatus() async -> (status: Tree.Status, link: StoreLink)? {
+        guard let link = try? await link(within: .seconds(1)),
+            // Any error counts as no answer.
+            let status = try? await link.ask(.status, mayBeStale: true, timeout: .seconds(1)).answer.status()
+        else { return nil }
+        return (status, link)
     }
 
     private func stayLinked() async {
@@ -75,9 +94,9 @@ final class Tenant: Sendable {
             do {
                 let link = try await findCluster()
                 let messages = try await link.tree.messages().messages
-                let announcement = Tree.Command.announce(try link.own.encoded())
+                let announcement = Tree.Command.announce(try link.members.own.encoded())
                 _ = try await link.process(announcement)
-                logger.info("the store is served at \(url)")
+                logger.info("the store is served at \(port.url)")
                 state.withLock { $0.isReady = true }
                 logged = []
                 for try await case .sessionChanged in messages { _ = try await link.process(announcement) }
@@ -108,13 +127,17 @@ final class Tenant: Sendable {
         if let known, known.tree.identity == tree.identity { return known }
         if let known { try await checkSuccessor(tree, at: revision, of: known) }
         var own = GatewayAnnouncement()
-        (own.name, own.clientURL, own.home) = (settings.name ?? url, url, settings.home?.description ?? "")
+        (own.name, own.clientURL, own.home) = (
+            settings.name ?? "\(port.url)", "\(port.url)", settings.home?.description ?? ""
+        )
+        own.clusterID = max(1, tree.identity?.high ?? 0)
         let members = try await tree.location().configuration.members
         own.peerUrls = members.filter { $0.id.node == settings.home }.map { "flotilla://\($0.address)" }
         if let home = settings.home, own.peerUrls.isEmpty {
             logger.warning("home: the cluster has no member on \(home)")
         }
-        let link = StoreLink(to: tree, as: own)
+        let link = StoreLink(
+            to: tree, MemberList(port.members, own: own, inherited: try await inheritedAnnouncements(in: tree)))
         // No read may be older than what this gateway has answered before a restart.
         _ = try await link.ask(.revision)
         state.withLock { $0.link = link }
@@ -127,12 +150,26 @@ final class Tenant: Sendable {
             throw FlotillaError(
                 .unknownCluster, "another cluster has the name, and its revision is below \(known.revision)")
         }
-        let server = try await client.servers(named: try await tree.members().leader)?.first
+        let server = try await leader(of: tree)
         // Any program may have created a managed cluster. For a pinned one, an operator has named the nodes.
         guard server?.isRestored == true || server?.intent?.isManaged != true else {
             throw FlotillaError(
                 .unknownCluster, "another cluster has the name, and it was not restored from an archive")
         }
+    }
+
+    /// Announcements of 0.3 don't name their cluster. In a restored store they may be those of its source.
+    private func inheritedAnnouncements(in tree: ClusterClient<Tree>) async throws -> Set<SessionID> {
+        let unmarked = try await tree.query(.status).status().gateways.prefix {
+            $0.gateway.clusterID != tree.identity?.high
+        }
+        .filter { $0.gateway.clusterID == 0 }
+        guard !unmarked.isEmpty, try await leader(of: tree)?.isRestored == true else { return [] }
+        return Set(unmarked.map(\.session))
+    }
+
+    private func leader(of tree: ClusterClient<Tree>) async throws -> ServerSummary? {
+        try await client.servers(named: try await tree.members().leader)?.first
     }
 
     private var cure: String {
@@ -143,33 +180,38 @@ final class Tenant: Sendable {
 
     var isReady: Bool { state.withLock { $0.isReady } }
 
-    // MARK: Streams
+    // MARK: Waiting calls
 
-    func add(_ stream: RequestStream, of caller: EtcdClient) throws {
+    func add(_ call: WaitingCall) throws {
         try state.withLock { state in
             if state.isStopping { throw EtcdError.stopped }
-            state.streams[ObjectIdentifier(stream)] = (stream, caller)
+            state.waiting[ObjectIdentifier(call)] = call
         }
     }
 
-    func remove(_ stream: RequestStream) { state.withLock { $0.streams[ObjectIdentifier(stream)] = nil } }
+    func remove(_ call: WaitingCall) { state.withLock { $0.waiting[ObjectIdentifier(call)] = nil } }
 
-    func endStreams() {
+    func endWaitingCalls() {
         state.withLock { $0.isStopping = true }
-        for open in streams { open.stream.fail(with: .stopped) }
+        for call in waiting { call.fail(with: .stopped) }
     }
 
-    private var streams: [(stream: RequestStream, caller: EtcdClient)] { state.withLock { Array($0.streams.values) } }
+    private var waiting: [WaitingCall] { state.withLock { Array($0.waiting.values) } }
 
-    /// Ends streams whose clients have lost their rights, or need a leader that three queries have not found.
-    private func superviseStreams() async {
-        var (failures, next) = (0, ContinuousClock.now)
+    /// Ends calls whose clients have lost their rights, or need a leader that has been silent for long.
+    private func superviseWaitingCalls() async {
+        var next = ContinuousClock.now
         while (try? await Task.sleep(until: next)) != nil {
             next = .now + .seconds(1)
-            if streams.contains(where: \.stream.needsLeader), await !hasLeader() { failures += 1 } else { failures = 0 }
-            for (stream, caller) in streams {
-                if failures >= 3, stream.needsLeader { stream.fail(with: .noLeader) }
-                do { try caller.require(.read) } catch { stream.fail(with: EtcdError(error)) }
+            if state.withLock({ $0.leader.hasLeader(at: .now()) }) == false
+                || waiting.contains(where: \.head.needsLeader)
+            {
+                _ = await hasLeader()
+            }
+            let isLeaderless = state.withLock { $0.leader.isLongSilent(at: .now()) }
+            for call in waiting {
+                if isLeaderless, call.head.needsLeader { call.fail(with: .noLeader) }
+                do { try call.caller.require(call.head.method.right) } catch { call.fail(with: EtcdError(error)) }
             }
         }
     }

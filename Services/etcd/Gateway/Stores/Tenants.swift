@@ -25,11 +25,13 @@ final class Tenants: Sendable {
 
     var all: [Tenant] { entries.withLock { $0.values.map(\.tenant) }.sorted { "\($0.name)" < "\($1.name)" } }
 
+    var withOwnPort: [Tenant] { all.filter { $0.port.cluster != nil } }
+
     /// Opens a store if needed, and keeps it open as long as a connection or a listening socket is.
-    func open(_ name: ClusterName, at url: String, for user: any Channel) throws -> Tenant {
+    func open(_ name: ClusterName, at port: GatewaySettings.Port, for user: any Channel) throws -> Tenant {
         let loop = user.eventLoop
         let tenant = try entries.withLock { entries in
-            var entry = try entries[name] ?? start(Tenant(name, at: url, on: loop, settings, memory, logger))
+            var entry = try entries[name] ?? start(Tenant(name, at: port, on: loop, settings, memory, logger))
             entry.users += 1
             entry.closing.take()?.cancel()
             entries[name] = entry

@@ -8,89 +8,77 @@ final class GRPCConnection: ChannelInboundHandler {
     typealias InboundIn = HTTP2Frame
     typealias OutboundOut = HTTP2Frame
 
-    /// A stream, until HTTP/2 has sent all of it.
-    private final class Stream {
-        let method: Method
-        let memory: Reservation
-        var requests: RequestStream?
-        var request: Encoded?
-        var partial = ByteBuffer()
-        var bytesSinceWindowUpdate = 0
-        var task: Task<Void, Never>?
-        var hasHead = false
-        var isAnswered = false
+    private static let windowBytes = NIOHTTP2Handler.windowBytes
 
-        init(_ method: Method, _ memory: Reservation) { (self.method, self.memory) = (method, memory) }
-    }
-
-    /// Reservations bound the memory, so windows are refilled as soon as half is used.
-    private static let windowBytes = 4 << 20
-
+    private let connection: AcceptedConnection
     private let caller: EtcdClient
+    private let loop: any EventLoop
     private let executor: LoopExecutor
+    private let joiner = WriteJoiner()
+    private let verdict = HTTP2Verdict()
     private var context: ChannelHandlerContext?
-    private var streams: [HTTP2StreamID: Stream] = [:]
+    private var streams: [HTTP2StreamID: GRPCStream] = [:]
     private var lastStream = HTTP2StreamID.rootStream
+    /// Frames are written and flushed in one go. If the socket drained in between, the library would send data before its headers.
+    private var unsent: [(frame: HTTP2Frame, promise: EventLoopPromise<Void>?)] = []
     private var isFlushPlanned = false
-    private var isStopping = false
+    private var isRefilling = false
+    /// One timer serves the deadlines of all calls.
+    private var timer: (time: NIODeadline, task: Scheduled<Void>)?
+    private var stop = GracefulStop()
 
-    private init(_ caller: EtcdClient, on loop: any EventLoop) {
-        (self.caller, executor) = (caller, LoopExecutor(loop))
+    private init(_ connection: AcceptedConnection, _ caller: EtcdClient) {
+        (self.connection, self.caller, loop) = (connection, caller, connection.channel.eventLoop)
+        executor = LoopExecutor(loop)
     }
 
-    static func add(to channel: any Channel, for caller: EtcdClient) throws {
-        var connection = NIOHTTP2Handler.ConnectionConfiguration()
-        connection.initialSettings = [
-            HTTP2Setting(parameter: .maxConcurrentStreams, value: 16_384),
-            HTTP2Setting(parameter: .initialWindowSize, value: windowBytes),
-            HTTP2Setting(parameter: .maxHeaderListSize, value: 16 << 10),
-        ]
-        // These checks protect proxies. The gateway passes no header on, and messages have their own lengths.
-        (connection.headerBlockValidation, connection.contentLengthValidation) = (.disabled, .disabled)
-        // Go's client pings after each answer, and may cancel all its calls at once. The default limits would disconnect it.
-        var stream = NIOHTTP2Handler.StreamConfiguration()
-        connection.controlFrameRateLimit.windowLength = .milliseconds(1)
-        connection.maximumConnectionGlitches = .max
-        stream.streamResetFrameRateLimit.windowLength = .zero
-        stream.streamErrorRateLimit.windowLength = .zero
-        try channel.pipeline.syncOperations.addHandlers(
-            WriteJoiner(),
-            NIOHTTP2Handler(mode: .server, connectionConfiguration: connection, streamConfiguration: stream),
-            GRPCConnection(caller, on: channel.eventLoop))
+    static func add(to connection: AcceptedConnection, for caller: EtcdClient) throws {
+        let handler = GRPCConnection(connection, caller)
+        try connection.channel.pipeline.syncOperations.addHandlers(
+            handler.joiner, NIOHTTP2Handler.forGRPC(reportingTo: handler.verdict), handler)
     }
 
     func handlerAdded(context: ChannelHandlerContext) {
         self.context = context
-        write(.windowUpdate(windowSizeIncrement: Self.windowBytes), to: .rootStream)
+        refillWindow()
     }
 
     func handlerRemoved(context: ChannelHandlerContext) {
         self.context = nil
-        for stream in exchange(&streams, with: [:]).values { stream.task?.cancel() }
+        timer.take()?.task.cancel()
+        for id in Array(streams.keys) { forget(id) }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        switch error {
-        // A frame has crossed the end of its stream. The other streams go on.
-        case is NIOHTTP2Errors.StreamError, is NIOHTTP2Errors.StreamClosed, is NIOHTTP2Errors.BadStreamStateTransition:
-            break
-        default: context.close(promise: nil)
-        }
+        if verdict.endsConnection(error) { connection.close(after: error) }
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         // Each call has five events, and a cast that fails is slow.
         let kind = type(of: event)
         if kind == NIOHTTP2WindowUpdatedEvent.self, let update = event as? NIOHTTP2WindowUpdatedEvent {
-            guard update.streamID == .rootStream, let size = update.inboundWindowSize, size < Self.windowBytes / 2
-            else { return }
-            write(.windowUpdate(windowSizeIncrement: Self.windowBytes - size), to: .rootStream)
+            guard update.streamID == .rootStream, let size = update.inboundWindowSize else { return }
+            if size < Self.windowBytes / 2 { refillWindow() } else { isRefilling = false }
         } else if kind == StreamClosedEvent.self, let closed = event as? StreamClosedEvent {
-            streams.removeValue(forKey: closed.streamID)?.task?.cancel()
-            if isStopping { planFlush() }
+            forget(closed.streamID)
         } else if kind == ChannelShouldQuiesceEvent.self {
-            isStopping = true
-            write(.goAway(lastStreamID: lastStream, errorCode: .noError, opaqueData: nil), to: .rootStream)
+            beginToStop()
+        }
+    }
+
+    /// The window stays small until the update is sent, so one update at a time is enough.
+    private func refillWindow() {
+        guard !exchange(&isRefilling, with: true) else { return }
+        write(.windowUpdate(windowSizeIncrement: Self.windowBytes), to: .rootStream)
+    }
+
+    private func beginToStop() {
+        stop.begin()
+        planFlush()
+        loop.assumeIsolated().scheduleTask(in: .seconds(1)) { [self, wasIdle = streams.isEmpty, last = lastStream] in
+            guard wasIdle, lastStream == last, connection.channel.isWritable else { return }
+            stop.endIdle(lastStream: last)
+            planFlush()
         }
     }
 
@@ -101,40 +89,39 @@ final class GRPCConnection: ChannelInboundHandler {
         do {
             switch frame.payload {
             case .headers(let head):
-                if frame.streamID > lastStream { try open(frame.streamID, head.headers, on: context.eventLoop) }
-                if head.endStream { try receive(ByteBuffer(), isLast: true, frame.streamID, on: context.eventLoop) }
+                // After the last GOAWAY, the client knows that new calls are not served.
+                if frame.streamID > lastStream, stop.takesCalls { try open(frame.streamID, head.headers) }
+                if head.endStream { try receive(ByteBuffer(), padding: 0, isLast: true, frame.streamID) }
             case .data(let body):
                 guard case .byteBuffer(let bytes) = body.data else { return }
-                streams[frame.streamID]?.bytesSinceWindowUpdate +=
-                    bytes.readableBytes + (body.paddingBytes.map { $0 + 1 } ?? 0)
-                try receive(bytes, isLast: body.endStream, frame.streamID, on: context.eventLoop)
+                try receive(
+                    bytes, padding: body.paddingBytes.map { $0 + 1 } ?? 0, isLast: body.endStream, frame.streamID)
+            case .ping(_, ack: true):
+                stop.receivePong(lastStream: lastStream)
+                planFlush()
             default: break
             }
         } catch {
-            guard let stream = streams[frame.streamID] else {
-                return writeEnd(of: frame.streamID, with: EtcdError(error), hasHead: false)
-            }
-            stream.task?.cancel()
-            finish(frame.streamID, with: EtcdError(error))
+            guard streams[frame.streamID] == nil else { return abort(frame.streamID, with: EtcdError(error)) }
+            caller.tenant.meter.noteEnd(with: EtcdError(error))
+            writeEnd(of: frame.streamID, with: EtcdError(error), hasSentHeaders: false)
         }
     }
 
-    private func open(_ id: HTTP2StreamID, _ headers: HPACKHeaders, on loop: any EventLoop) throws {
+    private func open(_ id: HTTP2StreamID, _ headers: HPACKHeaders) throws {
         lastStream = id
-        let isGRPC = headers.first(name: "content-type")?.utf8.starts(with: "application/grpc".utf8) == true
-        guard isGRPC, !headers.contains(name: "origin") else {
-            return write(.headers(.init(headers: [":status": isGRPC ? "403" : "415"], endStream: true)), to: id)
+        let fields = GRPCRequestFields(headers)
+        if let status = fields.refusingStatus {
+            return write(.headers(.init(headers: [":status": status], endStream: true)), to: id)
         }
-        let method = try Method.at(grpcPath: headers.first(name: ":path") ?? "")
-        let memory = try Reservation(of: caller.tenant.meter)
-        let stream = Stream(method, memory)
+        let (head, memory) = (try fields.head(), try Reservation(of: caller.tenant.meter))
+        let stream = GRPCStream(head, memory: memory)
         streams[id] = stream
-        guard method.isStream else { return }
-        let requests = RequestStream(needsLeader: headers.first(name: "hasleader") == "true", memory: memory)
-        stream.requests = requests
+        checkDeadlines(at: head.deadline)
+        guard let requests = stream.requests else { return }
         let sent = Signal()
-        start(stream, id, on: loop) { [caller] connection in
-            try await caller.serve(requests, of: method, memory: memory) { answers in
+        start(stream, id) { [caller, loop] connection in
+            try await caller.serve(requests, of: head, memory: memory) { answers in
                 let promise = loop.makePromise(of: Void.self)
                 // If the write fails, the stream has ended, and that cancels this task.
                 promise.futureResult.whenSuccess(sent.raise)
@@ -144,40 +131,23 @@ final class GRPCConnection: ChannelInboundHandler {
         }
     }
 
-    private func receive(_ bytes: ByteBuffer, isLast: Bool, _ id: HTTP2StreamID, on loop: any EventLoop) throws {
+    private func receive(_ bytes: ByteBuffer, padding: Int, isLast: Bool, _ id: HTTP2StreamID) throws {
         guard let stream = streams[id], !stream.isAnswered else { return }
-        try stream.memory.add(bytes.readableBytes)
-        stream.partial.writeImmutableBuffer(bytes)
-        while let message = try stream.partial.readGRPCMessage() {
-            if let requests = stream.requests {
-                stream.memory.remove(ByteBuffer.grpcPrefixBytes + message.count)
-                try requests.append(message)
-            } else if exchange(&stream.request, with: message) != nil {
-                throw EtcdError(.invalidArgument, "\(stream.method.name) takes only one request")
-            }
+        try stream.receive(bytes, within: caller.tenant.settings.limits)
+        guard isLast else {
+            stream.bytesSinceWindowUpdate += bytes.readableBytes + padding
+            guard stream.bytesSinceWindowUpdate > Self.windowBytes / 2 else { return }
+            return write(.windowUpdate(windowSizeIncrement: exchange(&stream.bytesSinceWindowUpdate, with: 0)), to: id)
         }
-        if stream.partial.readableBytes == 0 {
-            stream.partial = ByteBuffer()
-        } else {
-            stream.partial.discardReadBytes()
-        }
-        if isLast { return try receiveEnd(of: stream, id, on: loop) }
-        guard stream.bytesSinceWindowUpdate > Self.windowBytes / 2 else { return }
-        write(.windowUpdate(windowSizeIncrement: exchange(&stream.bytesSinceWindowUpdate, with: 0)), to: id)
-    }
-
-    private func receiveEnd(of stream: Stream, _ id: HTTP2StreamID, on loop: any EventLoop) throws {
-        guard stream.partial.readableBytes == 0 else { throw EtcdError(.invalidArgument, "the request is cut off") }
-        if let requests = stream.requests { return requests.finish() }
-        guard let request = stream.request.take() else { throw EtcdError(.invalidArgument, "the call has no request") }
-        start(stream, id, on: loop) { [caller, method = stream.method, memory = stream.memory] connection in
-            let answer = try await caller.answer(request, to: method, memory: memory)
+        guard let request = try stream.receiveEnd() else { return }
+        start(stream, id) { [caller, head = stream.head, memory = stream.memory] connection in
+            let answer = try await caller.answer(request, to: head, memory: memory)
             connection.value.send([answer], to: id, promise: nil)
         }
     }
 
     private func start(
-        _ stream: Stream, _ id: HTTP2StreamID, on loop: any EventLoop,
+        _ stream: GRPCStream, _ id: HTTP2StreamID,
         _ call: @escaping @Sendable (NIOLoopBound<GRPCConnection>) async throws -> Void
     ) {
         let connection = NIOLoopBound(self, eventLoop: loop)
@@ -189,6 +159,49 @@ final class GRPCConnection: ChannelInboundHandler {
         }
     }
 
+    // MARK: Ends of calls
+
+    private func checkDeadlines(at time: NIODeadline) {
+        guard time < timer?.time ?? .distantFuture else { return }
+        timer?.task.cancel()
+        timer = (time, loop.assumeIsolated().scheduleTask(deadline: time) { [self] in endLateCalls() })
+    }
+
+    private func endLateCalls() {
+        timer = nil
+        let now = loop.now
+        var next = NIODeadline.distantFuture
+        for (id, stream) in streams where !stream.isAnswered {
+            if stream.head.deadline <= now {
+                abort(id, with: .deadlineExceeded)
+            } else {
+                next = min(next, stream.head.deadline)
+            }
+        }
+        // Each check looks at all streams.
+        checkDeadlines(at: max(next, now + .milliseconds(20)))
+    }
+
+    private func abort(_ id: HTTP2StreamID, with error: EtcdError) {
+        streams[id]?.task?.cancel()
+        finish(id, with: error)
+    }
+
+    private func finish(_ id: HTTP2StreamID, with error: EtcdError?) {
+        guard let stream = streams[id], !exchange(&stream.isAnswered, with: true) else { return }
+        stream.task = nil
+        caller.tenant.meter.noteEnd(with: error.map(stream.head.counted))
+        writeEnd(of: id, with: error, hasSentHeaders: stream.hasSentHeaders)
+    }
+
+    private func forget(_ id: HTTP2StreamID) {
+        guard let stream = streams.removeValue(forKey: id) else { return }
+        if stop.isUnderWay { planFlush() }
+        guard !stream.isAnswered else { return }
+        stream.task?.cancel()
+        caller.tenant.meter.noteEnd(with: stream.head.counted(.canceled))
+    }
+
     // MARK: Answers
 
     private func send(_ messages: [Encoded], to id: HTTP2StreamID, promise: EventLoopPromise<Void>?) {
@@ -196,37 +209,42 @@ final class GRPCConnection: ChannelInboundHandler {
             promise?.fail(CancellationError())
             return
         }
-        if !exchange(&stream.hasHead, with: true) { write(.headers(.init(headers: .grpcHead)), to: id) }
+        if !exchange(&stream.hasSentHeaders, with: true) { write(.headers(.init(headers: .grpcHead)), to: id) }
         write(.data(.init(data: .byteBuffer(ByteBuffer(grpcMessages: messages)))), to: id, promise: promise)
     }
 
-    private func finish(_ id: HTTP2StreamID, with error: EtcdError?) {
-        guard let stream = streams[id] else { return caller.tenant.meter.noteEnd(with: EtcdError(CancellationError())) }
-        guard !exchange(&stream.isAnswered, with: true) else { return }
-        stream.task = nil
-        writeEnd(of: id, with: error, hasHead: stream.hasHead)
-    }
-
-    private func writeEnd(of id: HTTP2StreamID, with error: EtcdError?, hasHead: Bool) {
-        caller.tenant.meter.noteEnd(with: error)
+    private func writeEnd(of id: HTTP2StreamID, with error: EtcdError?, hasSentHeaders: Bool) {
         var headers = HPACKHeaders.grpcTrailers(for: error)
-        if !hasHead { headers.add(contentsOf: exchange(&headers, with: .grpcHead)) }
-        write(.headers(.init(headers: headers, endStream: true)), to: id)
+        if !hasSentHeaders { headers.add(contentsOf: exchange(&headers, with: .grpcHead)) }
+        // A client need not close its side of a stream, so the library may never report its end.
+        let promise = streams[id]?.requests == nil ? nil : loop.makePromise(of: Void.self)
+        promise?.futureResult.assumeIsolated().whenComplete { [self] _ in forget(id) }
+        write(.headers(.init(headers: headers, endStream: true)), to: id, promise: promise)
     }
 
     private func write(_ payload: HTTP2Frame.FramePayload, to id: HTTP2StreamID, promise: EventLoopPromise<Void>? = nil)
     {
-        context?.write(wrapOutboundOut(HTTP2Frame(streamID: id, payload: payload)), promise: promise)
+        unsent.append((HTTP2Frame(streamID: id, payload: payload), promise))
         planFlush()
     }
 
     /// The answers of one batch of commands leave in one write.
     private func planFlush() {
-        guard !exchange(&isFlushPlanned, with: true) else { return }
-        context?.eventLoop.assumeIsolated().execute { [self] in
-            isFlushPlanned = false
-            context?.flush()
-            if isStopping, streams.isEmpty { context?.close(promise: nil) }
+        if !exchange(&isFlushPlanned, with: true) { loop.assumeIsolated().execute { [self] in flush() } }
+    }
+
+    private func flush() {
+        isFlushPlanned = false
+        for (frame, promise) in exchange(&unsent, with: []) {
+            if let context {
+                context.write(wrapOutboundOut(frame), promise: promise)
+            } else {
+                promise?.fail(CancellationError())
+            }
         }
+        context?.flush()
+        guard stop.isUnderWay else { return }
+        joiner.send(stop.takeFrames(hasCalls: !streams.isEmpty))
+        if stop.isOver { context?.close(promise: nil) }
     }
 }

@@ -14,10 +14,10 @@ extension ByteBuffer {
     }
 
     /// - Returns: `nil` until a whole message is there. One that is too long is refused by its prefix.
-    mutating func readGRPCMessage() throws -> Encoded? {
+    mutating func readGRPCMessage(within limits: RequestLimits) throws -> Encoded? {
         guard let (flag, length) = peekMultipleIntegers(as: (UInt8, UInt32).self) else { return nil }
         guard flag == 0 else { throw EtcdError(.unimplemented, "grpc-encoding: messages must not be compressed") }
-        try RequestLimits.check(messageBytes: Int(length))
+        try limits.check(byteCount: Int(length))
         guard readableBytes >= Self.grpcPrefixBytes + Int(length) else { return nil }
         moveReaderIndex(forwardBy: Self.grpcPrefixBytes)
         return readBytes(length: Int(length))
@@ -35,6 +35,44 @@ extension HPACKHeaders {
             return isPlain
                 ? String(Unicode.Scalar(byte)) : (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
         }
-        return ["grpc-status": "\(error.code.rawValue)", "grpc-message": text.joined()]
+        var trailers: Self = ["grpc-status": "\(error.code.rawValue)", "grpc-message": text.joined()]
+        if error.code == .unimplemented { trailers.add(name: "grpc-accept-encoding", value: "identity") }
+        return trailers
+    }
+}
+
+/// The headers of a request that the gateway reads. HTTP/2 has their names in lower case.
+struct GRPCRequestFields {
+    private var path = ""
+    private var authority = ""
+    private var timeout: String?
+    private var isPost = false
+    private var isGRPC = false
+    private var isOfWebPage = false
+    private var needsLeader = false
+
+    init(_ headers: HPACKHeaders) {
+        for (name, value, _) in headers {
+            switch name {
+            case ":method": isPost = value == "POST"
+            case ":path": path = value
+            case ":authority": authority = value
+            case "content-type":
+                isGRPC =
+                    value == "application/grpc" || value.hasPrefix("application/grpc+")
+                    || value.hasPrefix("application/grpc;")
+            case "grpc-timeout": timeout = value
+            case "hasleader": needsLeader = value == "true"
+            case "origin": isOfWebPage = true
+            default: break
+            }
+        }
+    }
+
+    /// The HTTP status for a request that is no call.
+    var refusingStatus: String? { !isGRPC ? "415" : isOfWebPage ? "403" : isPost ? nil : "405" }
+
+    func head() throws -> CallHead {
+        try CallHead(Method.at(grpcPath: path), timeout: timeout, needsLeader: needsLeader, authority: authority)
     }
 }

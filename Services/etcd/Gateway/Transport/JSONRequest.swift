@@ -7,13 +7,21 @@ enum JSONRequest {
     static func split(_ body: [UInt8]) throws -> [[UInt8]] {
         var objects: [[UInt8]] = []
         var (start, depth, isInString, isEscaped) = (0, 0, false, false)
+        var values = 0
         for (position, byte) in body.enumerated() {
             switch Unicode.Scalar(byte) {
             case _ where isEscaped: isEscaped = false
             case "\\": isEscaped = true
             case "\"": isInString.toggle()
             case _ where isInString: break
+            case ",", ":":
+                values += 1
+                guard values <= RequestLimits.jsonValues else {
+                    throw EtcdError(
+                        .invalidArgument, "the body has more than \(RequestLimits.jsonValues) names and values")
+                }
             case "{", "[":
+                values += 1
                 guard objects.count < RequestLimits.jsonMessages else {
                     throw EtcdError(.invalidArgument, "the body has more than \(RequestLimits.jsonMessages) requests")
                 }
@@ -34,7 +42,8 @@ enum JSONRequest {
 
     /// Unknown fields are ignored. The parser would then ignore unknown names of enums too, and compare for `EQUAL` where
     /// a client has written `GRAETER`. So it runs strictly first.
-    static func encode(_ json: [UInt8], as type: any Message.Type) throws -> Encoded {
+    static func encode(_ text: [UInt8], as type: any Message.Type) throws -> Encoded {
+        let json = text.contains(UInt8(ascii: "\\")) ? withPlainBase64(text) : text
         if let message = try? type.init(jsonUTF8Bytes: json) { return try message.encoded() }
         do {
             var search = FaultSearch(type: type)
@@ -47,6 +56,31 @@ enum JSONRequest {
         } catch {
             throw error as? EtcdError ?? EtcdError(.invalidArgument, "the body is not JSON")
         }
+    }
+
+    /// The parser reads base64 from the raw text. So this resolves the escapes of its characters, such as Gson's for `=`. Line breaks
+    /// become spaces, which the parser skips.
+    private static func withPlainBase64(_ json: [UInt8]) -> [UInt8] {
+        var (plain, rest, isInString) = ([UInt8](), json[...], false)
+        plain.reserveCapacity(json.count)
+        while let byte = rest.popFirst() {
+            if byte == UInt8(ascii: "\"") { isInString.toggle() }
+            guard isInString, byte == UInt8(ascii: "\\"), let kind = rest.popFirst() else {
+                plain.append(byte)
+                continue
+            }
+            let digits = rest.prefix(kind == UInt8(ascii: "u") ? 4 : 0)
+            let code = digits.starts(with: "00".utf8) ? UInt8(String(decoding: digits, as: UTF8.self), radix: 16) : nil
+            if code != nil { rest = rest.dropFirst(4) }
+            switch (Unicode.Scalar(kind), code.map(Unicode.Scalar.init)) {
+            case ("n", _), ("r", _), (_, "\n"), (_, "\r"):
+                // The parser refuses base64 that has nothing but spaces.
+                if plain.last != UInt8(ascii: "\"") { plain.append(UInt8(ascii: " ")) }
+            case (_, let sign?) where ("+"..."z").contains(sign) && sign != "\\": plain.append(UInt8(ascii: sign))
+            default: plain += [byte, kind] + (code == nil ? [] : digits)
+            }
+        }
+        return plain
     }
 }
 

@@ -14,78 +14,87 @@ struct JSONResponder: Sendable {
     private static let json = "application/json"
     private let caller: EtcdClient
 
-    static func add(to channel: any Channel, for caller: EtcdClient, logger: Logger) {
-        let responder = Self(caller: caller)
+    static func add(to accepted: AcceptedConnection, for caller: EtcdClient, logger: Logger) {
+        let (responder, channel) = (Self(caller: caller), accepted.channel)
         let server = HTTP1Channel(
             responder: { request, writer, _ in
-                if request.headers[.expect] == "100-continue" {
+                if request.headers[.expect]?.lowercased() == "100-continue" {
                     try await writer.writeInformationalHead(HTTPResponse(status: .continue))
                 }
-                let response = await responder.respond(to: request)
-                try await writer.write(response: response.head, body: response.body)
-            }, configuration: HTTP1Channel.Configuration())
+                var parts = request.body.makeAsyncIterator()
+                let response = await responder.respond(to: request, &parts)
+                try await writer.write(
+                    response: response.head, body: request.method == .head ? ResponseBody() : response.body)
+                // Many clients read a refusal only when they have sent their whole body.
+                while try await parts.next() != nil {}
+            }, configuration: HTTP1Channel.Configuration(additionalChannelHandlers: [ErrorWitness(for: accepted)]))
         server.setup(channel: channel, logger: logger).whenComplete { result in
-            guard case .success(let connection) = result else { return channel.close(promise: nil) }
+            let connection: HTTP1Channel.Value
+            do { connection = try result.get() } catch { return accepted.close(after: error) }
             let task = Task { await server.handle(value: connection, logger: logger) }
             // Otherwise a quiet watch would outlive its client.
             channel.closeFuture.whenComplete { _ in task.cancel() }
         }
     }
 
-    private func respond(to request: Request) async -> Response {
+    private func respond(to request: Request, _ parts: inout RequestBody.AsyncIterator) async -> Response {
+        var head: CallHead?
         do {
             guard request.headers[.origin] == nil else {
                 throw EtcdError(.permissionDenied, "Origin: web pages must not use this gateway")
             }
-            if request.method == .get, let page = try await page(request) { return page }
+            if request.method == .get || request.method == .head, let page = try await page(request) { return page }
             guard let method = try Method.at(jsonPath: request.uri.path) else {
                 return .text("Not Found\n", status: .notFound)
             }
             guard request.method == .post else { return .text("Method Not Allowed\n", status: .methodNotAllowed) }
-            return try await call(method, request)
+            let read = try CallHead(method, request)
+            head = read
+            return try await call(read, &parts)
         } catch {
-            let error = EtcdError(error)
-            caller.tenant.meter.noteEnd(with: error)
+            // The parser's errors about a body are the client's fault, and end its connection.
+            let error = Task.isCancelled || error is HTTPParserError || error is IOError ? .canceled : EtcdError(error)
+            caller.tenant.meter.noteEnd(with: head?.counted(error) ?? error)
             return .text(error.json, type: Self.json, status: error.status)
         }
     }
 
     private func page(_ request: Request) async throws -> Response? {
         switch request.uri.path {
-        case "/version": return .text(#"{"etcdserver":"\#(Call.etcdVersion)","etcdcluster":"3.5.0"}"#, type: Self.json)
-        case "/health":
-            let isHealthy = await caller.tenant.hasLeader()
-            return .text(#"{"health":"\#(isHealthy)"}"#, type: Self.json, status: isHealthy ? .ok : .serviceUnavailable)
+        case "/version":
+            let (server, cluster) = (EtcdVersion.server, EtcdVersion.cluster)
+            return .text(
+                #"{"etcdserver":"\#(server)","etcdcluster":"\#(cluster)","storage":"\#(cluster)"}"#, type: Self.json)
         case "/metrics":
             try caller.require(.observe)
             return .metrics(of: [caller.tenant], for: request)
-        default: return nil
+        default: return await Probe(request.uri)?.respond(for: [caller.tenant])
         }
     }
 
-    private func call(_ method: Method, _ request: Request) async throws -> Response {
-        try caller.require(.read)
+    private func call(_ head: CallHead, _ parts: inout RequestBody.AsyncIterator) async throws -> Response {
+        let (method, limits) = (head.method, caller.tenant.settings.limits)
+        try caller.require(method.right)
         let memory = try Reservation(of: caller.tenant.meter)
         var body: [UInt8] = []
-        for try await part in request.body {
-            guard body.count + part.readableBytes <= RequestLimits.jsonBytes else {
-                throw EtcdError(.resourceExhausted, "the body has more than \(RequestLimits.jsonBytes) bytes")
+        while let part = try await parts.next() {
+            guard body.count + part.readableBytes <= limits.jsonBytes else {
+                throw EtcdError(.resourceExhausted, "the body has more than \(limits.jsonBytes) bytes")
             }
             try memory.add(part.readableBytes)
             body += part.readableBytesView
         }
         let requests = try JSONRequest.split(body).map { try JSONRequest.encode($0, as: method.request) }
+        for request in requests { try limits.check(byteCount: request.count) }
         if method.isStream {
-            let needsLeader = request.headers.contains {
-                $0.name.canonicalName == "grpc-metadata-hasleader" && $0.value == "true"
-            }
-            let stream = RequestStream(needsLeader: needsLeader, memory: memory)
+            let stream = RequestStream(memory: memory)
             try requests.forEach(stream.append)
             stream.finish()
-            return response { try await serve(stream, of: method, memory: memory, to: &$0) }
+            return response { try await serve(stream, of: head, memory: memory, to: &$0) }
         }
         guard requests.count == 1 else { throw EtcdError(.invalidArgument, "\(method.name) takes only one request") }
-        let text = try method.json(of: await caller.answer(requests[0], to: method, memory: memory))
+        let text = try method.json(
+            of: await head.withDeadline { try await caller.answer(requests[0], to: head, memory: memory) })
         caller.tenant.meter.noteEnd(with: nil)
         return response(length: text.count) { writer in
             // In pieces, so that the reservation lasts until the client has read most of it.
@@ -108,7 +117,7 @@ struct JSONResponder: Sendable {
 
     /// Each answer is one chunk, since some clients parse chunk by chunk.
     private func serve(
-        _ stream: RequestStream, of method: Method, memory: Reservation, to writer: inout any ResponseBodyWriter
+        _ stream: RequestStream, of head: CallHead, memory: Reservation, to writer: inout any ResponseBodyWriter
     ) async throws {
         // The writer can't leave this task, so the call hands over one batch at a time.
         let (batches, source) = AsyncStream.makeStream(of: [Encoded].self)
@@ -116,9 +125,11 @@ struct JSONResponder: Sendable {
         async let failure: EtcdError? = {
             defer { source.finish() }
             do {
-                try await caller.serve(stream, of: method, memory: memory) { answers in
-                    source.yield(answers)
-                    guard await sent.wait() else { throw CancellationError() }
+                try await head.withDeadline {
+                    try await caller.serve(stream, of: head, memory: memory) { answers in
+                        source.yield(answers)
+                        guard await sent.wait() else { throw CancellationError() }
+                    }
                 }
                 return nil
             } catch { return EtcdError(error) }
@@ -126,12 +137,45 @@ struct JSONResponder: Sendable {
         for await answers in batches {
             try await writer.write(
                 contentsOf: answers.map {
-                    ByteBuffer(bytes: Array(#"{"result":"#.utf8) + (try method.json(of: $0)) + Array("}\n".utf8))
+                    ByteBuffer(bytes: Array(#"{"result":"#.utf8) + (try head.method.json(of: $0)) + Array("}\n".utf8))
                 })
             sent.raise()
         }
-        caller.tenant.meter.noteEnd(with: await failure)
+        caller.tenant.meter.noteEnd(with: await failure.map(head.counted))
         if let error = await failure { try await writer.write(ByteBuffer(string: error.jsonInStream)) }
+    }
+}
+
+/// Keeps an error of a connection for the log, since the HTTP server ends it without a word.
+private final class ErrorWitness: ChannelInboundHandler, RemovableChannelHandler {
+    typealias InboundIn = NIOAny
+
+    private let connection: AcceptedConnection
+
+    init(for connection: AcceptedConnection) { self.connection = connection }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        connection.note(error)
+        context.fireErrorCaught(error)
+    }
+}
+
+extension CallHead {
+    fileprivate convenience init(_ method: Method, _ request: Request) throws {
+        func field(_ name: String) -> String? { request.headers.first { $0.name.canonicalName == name }?.value }
+        try self.init(
+            method, timeout: field("grpc-timeout"), needsLeader: field("grpc-metadata-hasleader") == "true",
+            authority: request.head.authority ?? "")
+    }
+
+    fileprivate func withDeadline<Value: Sendable>(
+        _ work: @escaping @Sendable () async throws -> Value
+    ) async throws -> Value {
+        guard deadline != .distantFuture else { return try await work() }
+        return try await race(work) { [deadline] in
+            try await Task.sleep(for: Duration(deadline - .now()))
+            return .deadlineExceeded
+        }
     }
 }
 
@@ -161,6 +205,6 @@ extension EtcdError {
     fileprivate var jsonInStream: String {
         let phrase = HTTPResponseStatus(statusCode: status.code).reasonPhrase
         return #"{"error":{"grpc_code":\#(code.rawValue),"http_code":\#(status.code),"message":\#(quoted),"#
-            + #""http_status":"\#(phrase)"}}\#n"#
+            + #""http_status":"\#(phrase)","code":\#(code.rawValue)}}\#n"#
     }
 }

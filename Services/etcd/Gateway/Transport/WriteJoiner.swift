@@ -8,6 +8,17 @@ final class WriteJoiner: ChannelOutboundHandler {
     /// More is passed on at once, so that the connection still tells when it is full.
     private static let byteLimit = 16 << 10
     private var joined: ByteBuffer?
+    private var context: ChannelHandlerContext?
+
+    func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+    func handlerRemoved(context: ChannelHandlerContext) { self.context = nil }
+
+    /// Sends whole frames behind all that was written.
+    func send(_ frames: ByteBuffer) {
+        guard let context else { return }
+        passOn(context, nil)
+        context.writeAndFlush(wrapOutboundOut(frames), promise: nil)
+    }
 
     func write(context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?) {
         if joined == nil { joined = context.channel.allocator.buffer(capacity: 1_024) }

@@ -4,6 +4,8 @@ import SwiftProtobuf
 
 /// Turns the pages of one watch into messages with whole revisions.
 struct WatchMessageBuilder {
+    private static let fragmentBytes = 2 << 20
+
     private let id: Int64
     private let wantsPuts: Bool
     private let wantsDeletes: Bool
@@ -33,11 +35,10 @@ struct WatchMessageBuilder {
         guard let last = whole.last else { return [] }
         let head = try WatchResponse.with { ($0.header, $0.watchID) = (header(last.revision), id) }.encoded()
         var (fragments, message) = ([Encoded](), head)
-        message.reserveCapacity(head.count + min(waitingBytes, RequestLimits.messageBytes))
+        message.reserveCapacity(head.count + min(waitingBytes, Self.fragmentBytes))
         for (_, event) in whole {
             // The flag of a fragment takes two bytes.
-            if wantsFragments, message.count > head.count, message.count + event.count + 2 >= RequestLimits.messageBytes
-            {
+            if wantsFragments, message.count > head.count, message.count + event.count + 2 >= Self.fragmentBytes {
                 fragments.append(message + (try WatchResponse.with { $0.fragment = true }.encoded()))
                 message = head
             }

@@ -10,20 +10,24 @@ struct GatewaySettings: Sendable {
         let address: NodeAddress
         /// `nil` if the client's certificate tells.
         let cluster: ClusterName?
-        /// The advertised URL up to its port.
-        let origin: String
-        /// `nil` for the port that the socket has.
-        let advertisedPort: Int?
+        /// Its port is 0 until the socket has chosen one.
+        var url: ClientURL
+        let members: MemberSetting
 
-        func url(boundTo port: Int?) -> String { "\(origin):\(advertisedPort ?? port ?? Int(address.port))" }
+        func bound(to port: Int?) -> Port {
+            var bound = self
+            if url.port == 0, let port { bound.url.port = port }
+            return bound
+        }
     }
 
     let endpoints: [NodeAddress]
     let cluster: ClusterName
-    let name: String?
+    private(set) var name: String?
     let home: NodeName?
     let certsDirectory: String?
-    let accessFile: String?
+    let clients: ClientSecurity
+    let limits: RequestLimits
     let progressInterval: Duration
     let bufferBytes: Int
     let memoryBytes: Int?
@@ -39,8 +43,11 @@ struct GatewaySettings: Sendable {
             throw ServiceSettingError("name", "it must have 1 to 255 bytes")
         }
         certsDirectory = source.text("certs-dir", flags.certsDir)
-        accessFile = source.text("access-file", flags.accessFile)
-        if accessFile != nil, certsDirectory == nil { throw ServiceSettingError("access-file", "it needs certs-dir") }
+        clients = try ClientSecurity(flags, source)
+        limits = RequestLimits(
+            bytes: try source.number(
+                "max-request-bytes", flags.maxRequestBytes, in: 1_024...Tree.Limits.transactionBytes),
+            operations: try source.number("max-txn-ops", flags.maxTxnOps, in: 1...Tree.Limits.operations))
         progressInterval = .seconds(
             try source.number("progress-interval-seconds", flags.progressIntervalSeconds, in: 0.1...86_400) ?? 600)
         bufferBytes =
@@ -54,20 +61,29 @@ struct GatewaySettings: Sendable {
         do { return try make() } catch { throw ServiceSettingError(setting, "\(error)") }
     }
 
-    private var scheme: String { certsDirectory == nil ? "http" : "https" }
-
     private mutating func readPorts(_ flags: EtcdCommand, _ source: ServiceSettings) throws {
-        let advertised = try source.text("advertise-client-url", flags.advertiseClientUrl).map(address(ofURL:))
+        var advertised = try source.text("advertise-client-url", flags.advertiseClientUrl).map {
+            try ClientURL($0, scheme: clients.scheme, of: "advertise-client-url")
+        }
         let stores = try source.list("store", flags.store.isEmpty ? nil : flags.store.joined(separator: ",")) ?? []
         let listen = try source.address("listen", flags.listen)
+        let mainAddress = listen ?? NodeAddress(host: "127.0.0.1", port: 2379)
+        let members = try MemberSetting(source.list("members", flags.members), scheme: clients.scheme)
+        if let own = try members.own(named: name, at: advertised ?? ClientURL(scheme: clients.scheme, mainAddress)) {
+            if let advertised, advertised != own.url {
+                throw ServiceSettingError("advertise-client-url", "members has \(own.url) for this gateway")
+            }
+            (name, advertised) = (own.name, own.url)
+        }
         let isByCertificate = try source.flag("store-by-certificate", flags.storeByCertificate)
-        if isByCertificate, certsDirectory == nil || !stores.isEmpty {
-            throw ServiceSettingError("store-by-certificate", "it needs certs-dir, and can't be used with store")
+        if isByCertificate {
+            try clients.requireClientCertificates(for: "store-by-certificate")
+            guard stores.isEmpty else {
+                throw ServiceSettingError("store-by-certificate", "it can't be used with store")
+            }
         }
         if listen != nil || stores.isEmpty || source.text("cluster", flags.cluster) != nil {
-            try addPort(
-                listen ?? NodeAddress(host: "127.0.0.1", port: 2379), for: isByCertificate ? nil : cluster,
-                host: advertised?.host, port: advertised.map { Int($0.port) })
+            try addPort(mainAddress, for: isByCertificate ? nil : cluster, at: advertised, members)
         }
         for store in stores {
             guard let sign = store.lastIndex(of: "=") else {
@@ -78,26 +94,16 @@ struct GatewaySettings: Sendable {
             if ports.contains(where: { $0.cluster == name }) {
                 throw ServiceSettingError("store", "\(name) has two ports")
             }
-            try addPort(address, for: name, host: advertised?.host, port: nil)
+            advertised?.port = Int(address.port)
+            try addPort(address, for: name, at: advertised, members.moved(to: Int(address.port)))
         }
     }
 
-    private func address(ofURL url: String) throws -> NodeAddress {
-        let rest = url.dropFirst("\(scheme)://".count).dropLast(url.hasSuffix("/") ? 1 : 0)
-        guard url.hasPrefix("\(scheme)://"), let address = try? TypedText.address(String(rest)), address.port != 0
-        else {
-            throw ServiceSettingError("advertise-client-url", "'\(url)' is not \(scheme)://HOST:PORT")
-        }
-        return address
-    }
-
-    private mutating func addPort(_ address: NodeAddress, for cluster: ClusterName?, host: String?, port: Int?) throws {
-        let host = host ?? address.host
-        guard host != "0.0.0.0", host != "::" else {
-            throw ServiceSettingError(
-                "advertise-client-url", "clients can't connect to \(host); give a URL that they reach")
-        }
-        let origin = "\(scheme)://" + (host.contains(":") ? "[\(host)]" : host)
-        ports.append(Port(address: address, cluster: cluster, origin: origin, advertisedPort: port))
+    private mutating func addPort(
+        _ address: NodeAddress, for cluster: ClusterName?, at advertised: ClientURL?, _ members: MemberSetting
+    ) throws {
+        let url = advertised ?? ClientURL(scheme: clients.scheme, address)
+        try url.checkHost(for: "advertise-client-url")
+        ports.append(Port(address: address, cluster: cluster, url: url, members: members))
     }
 }

@@ -1,0 +1,73 @@
+import FlotillaSecurity
+import FlotillaServing
+
+/// The settings for TLS and rights on the ports of etcd's clients.
+struct ClientSecurity: Equatable, Sendable {
+    enum Certificates: Equatable {
+        /// Those of `certs-dir`.
+        case ofFleet
+        /// Without authorities, clients need no certificate.
+        case own(certificate: String, key: String, authorities: String?)
+    }
+
+    /// `nil` for plain ports.
+    let certificates: Certificates?
+    let oldestVersion: PortTLS.Version
+    let accessFile: String?
+
+    init(_ flags: EtcdCommand, _ source: ServiceSettings) throws {
+        certificates = try Self.certificates(flags, source)
+        let version: PortTLS.Version? = try source.choice("tls-min-version", flags.tlsMinVersion)
+        oldestVersion = version ?? .tls12
+        accessFile = source.text("access-file", flags.accessFile)
+        if version != nil, certificates == nil {
+            throw ServiceSettingError("tls-min-version", "the clients' ports have no TLS")
+        }
+        if accessFile != nil { try requireClientCertificates(for: "access-file") }
+        switch source.text("client-cert-auth", flags.clientCertAuth)?.lowercased() {
+        case "true": try requireClientCertificates(for: "client-cert-auth")
+        case "false" where verifiesClients:
+            throw ServiceSettingError(
+                "client-cert-auth",
+                "for TLS without client certificates, set cert-file and key-file without trusted-ca-file")
+        case "false", nil: break
+        case let text?: throw ServiceSettingError("client-cert-auth", "'\(text)' is neither true nor false")
+        }
+    }
+
+    private static func certificates(_ flags: EtcdCommand, _ source: ServiceSettings) throws -> Certificates? {
+        let certificate = source.text("cert-file", flags.certFile)
+        let key = source.text("key-file", flags.keyFile)
+        let authorities = source.text("trusted-ca-file", flags.trustedCaFile)
+        if try source.flag("plain-clients", flags.plainClients) {
+            if certificate == nil, key == nil, authorities == nil { return nil }
+            throw ServiceSettingError("plain-clients", "it can't be used with cert-file, key-file or trusted-ca-file")
+        }
+        if let certificate, let key { return .own(certificate: certificate, key: key, authorities: authorities) }
+        if certificate != nil { throw ServiceSettingError("cert-file", "it needs key-file") }
+        if key != nil { throw ServiceSettingError("key-file", "it needs cert-file") }
+        let directory = source.text("certs-dir", flags.certsDir)
+        guard let authorities else { return directory == nil ? nil : .ofFleet }
+        guard let directory else { throw ServiceSettingError("trusted-ca-file", "it needs cert-file and key-file") }
+        return .own(
+            certificate: "\(directory)/\(CertificateFiles.certificate)", key: "\(directory)/\(CertificateFiles.key)",
+            authorities: authorities)
+    }
+
+    /// Whether clients need a certificate.
+    var verifiesClients: Bool {
+        switch certificates {
+        case nil, .own(_, _, authorities: nil): false
+        default: true
+        }
+    }
+
+    var scheme: String { certificates == nil ? "http" : "https" }
+
+    func requireClientCertificates(for setting: String) throws {
+        guard !verifiesClients else { return }
+        throw ServiceSettingError(
+            setting,
+            "it needs client certificates: set trusted-ca-file, or certs-dir without cert-file and plain-clients")
+    }
+}

@@ -1,0 +1,65 @@
+import Flotilla
+import FlotillaServing
+import HTTPTypes
+import HummingbirdCore
+
+/// A request for one of etcd's pages `/health`, `/livez` and `/readyz`.
+struct Probe {
+    private enum Check: String {
+        case space = "NOSPACE"
+        case serializableRead = "serializable_read"
+        case linearizableRead = "linearizable_read"
+        /// These always pass. A gateway has no data, and is no learner.
+        case dataCorruption = "data_corruption"
+        case nonLearner = "non_learner"
+    }
+
+    private var checks: [Check]
+    private let isJSON: Bool
+    private let isVerbose: Bool
+
+    /// - Returns: `nil` for any other page.
+    init?(_ uri: URI) {
+        let (path, query) = (uri.path.split(separator: "/"), uri.queryParameters)
+        (isJSON, isVerbose) = (path == ["health"], query["verbose"] != nil)
+        switch path.first {
+        case "health" where isJSON:
+            checks = [.space, query["serializable"] == "true" ? .serializableRead : .linearizableRead]
+        case "livez": checks = [.serializableRead]
+        case "readyz": checks = [.dataCorruption, .serializableRead, .linearizableRead, .nonLearner]
+        default: return nil
+        }
+        if path.count > 1 { checks.removeAll { path.dropFirst() != [$0.rawValue[...]] } }
+        guard !checks.isEmpty else { return nil }
+        checks.removeAll { query[values: "exclude"].contains($0.rawValue[...]) }
+    }
+
+    /// The page of the first store that fails a check.
+    func respond(for tenants: [Tenant]) async -> Response {
+        var failures: [Check: String] = [:]
+        for tenant in tenants where failures.isEmpty { failures = await self.failures(of: tenant) }
+        let status: HTTPResponse.Status = failures.isEmpty ? .ok : .serviceUnavailable
+        if isJSON {
+            let reason = checks.compactMap { failures[$0] }.first ?? ""
+            return .text(
+                #"{"health":"\#(failures.isEmpty)","reason":"\#(reason)"}"#, type: "application/json", status: status)
+        }
+        let lines = checks.map { check in
+            failures[check].map { "[-]\(check.rawValue) failed: \($0)\n" } ?? "[+]\(check.rawValue) ok\n"
+        }.joined()
+        return .text(failures.isEmpty ? (isVerbose ? lines : "") + "ok\n" : lines, status: status)
+    }
+
+    private func failures(of tenant: Tenant) async -> [Check: String] {
+        let needsLeader = checks.contains(.linearizableRead)
+        async let lacksLeader = needsLeader ? !tenant.hasLeader() : false
+        var failures: [Check: String] = [:]
+        if let (status, link) = await tenant.recentStatus() {
+            if link.alarm.isOn(treeIsFull: status.isFull) { failures[.space] = "ALARM NOSPACE" }
+        } else {
+            failures[.serializableRead] = "no member of the store answers"
+        }
+        if await lacksLeader { failures[.linearizableRead] = "RAFT NO LEADER" }
+        return failures.filter { checks.contains($0.key) }
+    }
+}

@@ -1,0 +1,34 @@
+"""The recipes of docs/etcd.md that need only etcdctl."""
+
+import unittest
+
+from recipes import NODES, recipe, shell
+
+OLD = """
+OLD=127.0.0.1:3379
+etcd --listen-client-urls http://$OLD --advertise-client-urls http://$OLD >etcd.log 2>&1 &
+until etcdctl --endpoints $OLD put /old moved; do sleep 0.1; done
+"""
+LOSS = """
+export FLOTILLA_DATABASE=archive
+flotilla-archiver run &
+until flotilla-archiver list --output json | grep -q '"etcd"'; do sleep 0.1; done
+flotilla cluster delete etcd
+"""
+
+
+class RecipeTests(unittest.TestCase):
+    def test_a_first_store_is_sized_and_restored(self):
+        output = shell(NODES, recipe("etcd's clients"), recipe("Sizing"), LOSS, recipe("Restore a store"),
+                       "etcdctl get /greeting -w json", "curl -sd {} 127.0.0.1:2379/v3/maintenance/status")
+        self.assertRegex(output, r'"revision":\d{16}.*"value":"aGVsbG8="')
+        self.assertIn('"dbSizeQuota":"4294967296"', output)
+
+    def test_the_member_list(self):
+        self.assertEqual(shell(NODES, recipe("The member list")).count(", started, "), 3)
+
+    def test_moving_data(self):
+        self.assertIn("/old\nmoved\n", shell(NODES, OLD, recipe("Move data from etcd"), "etcdctl get /old"))
+
+    def test_certificates(self):
+        self.assertIn("\nOK\n", shell(recipe("With the fleet's certificates")))
