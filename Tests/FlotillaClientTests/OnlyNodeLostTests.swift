@@ -1,7 +1,9 @@
-import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import NIOCore
 import Testing
+
+@testable import FlotillaClient
 
 /// The only node closes the connection when it is asked for the other nodes.
 @Suite(.timeLimit(.minutes(1))) struct OnlyNodeLostTests {
@@ -32,5 +34,23 @@ import Testing
         #expect(started.leader.node == node.name)
         await client.shutdown()
         await node.stop()
+    }
+
+    @Test func `a client with one endpoint learns of members that join under the same leader`() async throws {
+        let hasGrown = Counted(false)
+        try await Bench.with(nodes: 3, endpoints: 1) { cluster in
+            var alone = cluster
+            alone.nodes = [cluster.nodes[0]]
+            let (before, after) = (alone.leads(Adder()), cluster.leads(Adder()))
+            return [{ hasGrown.value ? after($0) : before($0) }]
+        } _: { bench in
+            #expect(await bench.sum() == 0)
+            hasGrown.change { $0 = true }
+            try await bench.clientHas { _, route in
+                exchange(&route.nextMemberCheck, with: .distantPast) != .distantFuture
+            }
+            #expect(await bench.sum() == 0)
+            try await bench.clientHas { core, route in core.candidates(for: route).count == 3 }
+        }
     }
 }

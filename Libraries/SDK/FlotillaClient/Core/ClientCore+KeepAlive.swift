@@ -37,6 +37,7 @@ extension ClientCore {
                     cluster.session.isKept(since: sent)
                     self.noteAttached(cluster, to: leader)
                     self.attachAtHome(cluster)
+                    self.learnNewMembers(of: cluster, at: .now())
                 case .failure(let error): self.keepAliveFailed(error, cluster, leader)
                 }
             })

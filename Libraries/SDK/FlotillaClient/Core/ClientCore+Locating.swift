@@ -9,6 +9,8 @@ extension ClientCore {
     /// The shortest pause between rounds for a cluster that nobody waits for. It may be gone for good.
     private static let slowLocatePause = TimeAmount.seconds(1)
 
+    private static let memberCheckInterval = TimeAmount.seconds(5)
+
     /// Starts rounds of questions for a cluster's members and leader, unless they are going on already.
     func startLocating(_ cluster: ClusterRoute) {
         if cluster.isLocating {
@@ -120,6 +122,7 @@ extension ClientCore {
             let (termBefore, leaderBefore) = (cluster.term, cluster.leader)
             let homeBefore = homeMember(of: cluster)?.uid
             let before = (cluster.located?.cluster, cluster.located?.machine)
+            cluster.nextMemberCheck = .now() + Self.memberCheckInterval
             let namesLeader = cluster.adopt(located, from: address, home: configuration.home)
             if (cluster.located?.cluster, cluster.located?.machine) != before { rejectMismatches(of: cluster) }
             if let node = cluster.node, namesLeader, located.leader == located.local,
@@ -218,6 +221,14 @@ extension ClientCore {
         let who = names.count == 1 ? "node \(names[0]) has" : "nodes \(names.joined(separator: ", ")) have"
         let silent = silentNodes.isEmpty ? "" : "; \(silentNodes.map(\.description).joined(separator: "; "))"
         return "\(names.isEmpty ? "no node has a" : "\(who) no") member of cluster \(cluster.name)\(silent)"
+    }
+
+    /// Asks a leader that has just answered for its members now and then, if the client knows few nodes. A cluster may grow under
+    /// one leader, and the client would know nobody else to ask when that fails.
+    func learnNewMembers(of cluster: ClusterRoute, at now: NIODeadline) {
+        guard cluster.nextMemberCheck <= now, let leader = cluster.leader else { return }
+        cluster.nextMemberCheck = now + Self.memberCheckInterval
+        if candidates(for: cluster).count < 3 { ask(cluster, LocateQuestion(address: leader.address, waits: true)) }
     }
 
     /// Asks all candidates once who leads, since the known leader did not answer in time.

@@ -56,8 +56,10 @@ extension ClientCore: NodeConnectionDelegate {
                 cluster?.answeredIndex = index
                 isLeaderNoted = false
             }
-            if !isLeaderNoted, operation.kind.isForLeader {
-                cluster?.leaderHasAnswered(at: .now())
+            if !isLeaderNoted, operation.kind.isForLeader, let cluster {
+                let now = NIODeadline.now()
+                cluster.leaderHasAnswered(at: now)
+                learnNewMembers(of: cluster, at: now)
                 isLeaderNoted = true
             }
             if operation.serial > 0 { cluster?.session.close(operation.serial, of: operation.session) }

@@ -58,6 +58,8 @@ final class ClusterRoute {
     var isMarkedForFlush = false
     /// The last answer about where the cluster is.
     var located: Located?
+    /// When the client next checks whether it knows enough members.
+    var nextMemberCheck = NIODeadline.distantFuture
     /// The leader, and the highest term for which a node has named one.
     var leader: Target?
     var term = Term.zero
