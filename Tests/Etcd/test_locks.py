@@ -1,6 +1,7 @@
 """The lock and election services, beside the recipes of etcd's Go client."""
 
 import contextlib
+import subprocess
 import threading
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -73,6 +74,18 @@ class LockTests(unittest.TestCase):
             self.wait_for_keys(2)
             self.hosts.hosts[0][0].kill()
         self.hosts.revive(0)
+        self.wait_for_keys(1)
+
+    def test_a_gateway_that_stops_removes_its_waiters_although_the_node_is_slow(self):
+        self.claim(1).result()
+        (url, gateway), node = self.hosts.gateway(), self.hosts.hosts[0][0]
+        waiter = self.claim(2, url=url)
+        self.wait_for_keys(2)
+        node.kill()
+        gateway.process.terminate()
+        self.assertRaisesRegex(Refused, "server stopped", waiter.result)
+        self.assertRaises(subprocess.TimeoutExpired, gateway.process.wait, 1.5)
+        node.start()
         self.wait_for_keys(1)
 
     def test_a_late_cancellation_leaves_the_key_to_the_repeated_call(self):

@@ -80,6 +80,12 @@ class ProbeTests(unittest.TestCase):
             self.assertEqual([each.request("GET", "/livez")[0] for each in (self.client, self.pages)], [503, 503])
             self.assertEqual(decode(next(connection.messages)[1]), {1: [2]})
 
+    def test_the_stores_of_a_gateway_are_probed_at_once(self):
+        pages, stores = Client(f"http://{free_address()}"), [f"--store=s{n}={free_address()}" for n in range(70)]
+        self.hosts.gateway(*stores, "--never-create", "--metrics-listen", pages.address)
+        # Each of these stores takes a second, and the client waits for a minute.
+        self.assertEqual(pages.request("GET", "/livez?exclude=serializable_read")[0], 200)
+
     def test_a_full_store_has_an_alarm_until_the_usual_cure(self):
         client, etcdctl = self.client, ["etcdctl", "--endpoints", self.url, "--command-timeout=60s"]
         self.hosts.flotilla("limits", "--max-bytes", 9_000, "--cluster", "etcd")

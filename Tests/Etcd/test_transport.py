@@ -25,15 +25,15 @@ class TransportTests(unittest.TestCase):
 
     def fill_socket(self):
         for number in range(24):
-            self.client.put(f"big{number}", "x" * 1_000_000)
+            self.assertEqual(curl(self.url, "KV/Put", {1: b"big%d" % number, 2: bytes(1_000_000)})[0], 0)
         return self.answered(lambda: [self.connection.call("KV/Range", {1: b"big", 2: b"bih"})])
 
     def test_many_calls_wait_behind_a_full_socket_and_some_are_cancelled(self):
         connection, listing = self.connection, self.fill_socket()
         reads = self.answered(lambda: [connection.call("KV/Range", {1: b"a"}) for _ in range(12_000)])
-        for stream in reads[::2]:
+        for stream in reversed(reads[100:]):
             connection.cancel(stream)
-        expected = listing + reads[1::2] + self.answered(lambda: [connection.call("KV/Put", {1: b"a"})])
+        expected = listing + reads[:100] + self.answered(lambda: [connection.call("KV/Put", {1: b"a"})])
         self.assertEqual(sorted(each for each, _ in itertools.islice(connection.messages, len(expected))), expected)
         self.assertEqual(connection.goodbyes, [])
 
@@ -44,6 +44,8 @@ class TransportTests(unittest.TestCase):
         self.connection.open("Watch/Watch")
         self.gateway.process.terminate()
         select.select([idle.socket], [], [], 60)
+        self.client.put("crossing")
+        self.assertIsNone(self.client.connection.sock, "the answer says that the connection ends")
         for connection, running in [(idle, []), (self.connection, listing)]:
             crossing = connection.call("KV/Put", {1: b"a"})
             self.assertEqual(sorted(stream for stream, _ in connection.messages), [*running, crossing])

@@ -43,8 +43,9 @@ final class Gateway: Service {
         // A cancellation stops it in the same way.
         try? await gracefulShutdown()
         for socket in sockets { socket.close(promise: nil) }
+        let deadline = ContinuousClock.now + RequestLimits.time
         await closeConnections()
-        await tenants.closeAll()
+        await tenants.closeAll(by: deadline)
     }
 
     /// Whether all stores with a port of their own have been served, and none is gone. If certificates choose the stores, it is

@@ -69,6 +69,8 @@ package struct PortTLS: Sendable {
             "PEER_DID_NOT_RETURN_A_CERTIFICATE": "the client has shown no certificate",
             "UNSUPPORTED_PROTOCOL": "the client's version of TLS is too old",
             "WRONG_VERSION_NUMBER": "the client does not use TLS", "HTTP_REQUEST": "the client does not use TLS",
+            // OpenSSL sends its alert unencrypted, which BoringSSL takes for a damaged record.
+            "BAD_PACKET_LENGTH": "the client has broken off the handshake; it may not trust the gateway's certificate",
             "ALERT_UNKNOWN_CA": "the client does not know the authority of the gateway's certificate",
             "ALERT_BAD_CERTIFICATE": "the client refuses the gateway's certificate; check its hosts and its authority",
         ]

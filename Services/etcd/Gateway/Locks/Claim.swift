@@ -73,7 +73,8 @@ struct Claim: Sendable {
                 Tree.Transaction(if: [.number(Tree.KeyRange(key), .revision, .equal, revision)], then: [delete])))
         let done = Signal()
         Task { [call] in
-            defer { done.raise() }
+            // The reservation keeps a gateway that stops waiting.
+            defer { withExtendedLifetime(call.memory, done.raise) }
             do { _ = try await persistently { try await call.link.process(command) } } catch {
                 call.caller.tenant.logger.warning(
                     "the key of a waiter that has given up stays until its lease ends: \(error)")

@@ -54,7 +54,15 @@ final class Tenants: Sendable {
         }
     }
 
-    func closeAll() async {
+    /// Waits first until no call holds memory. Waiters for locks still delete their keys after their connections have ended.
+    func closeAll(by deadline: ContinuousClock.Instant) async {
+        func isBusy(_ tenant: Tenant) -> Bool { tenant.meter.bufferBytes.load(ordering: .relaxed) > 0 }
+        // Sleeping fails only if the gateway must end at once.
+        while all.contains(where: isBusy), .now < deadline, (try? await Task.sleep(for: .milliseconds(10))) != nil {}
+        for tenant in all.filter(isBusy) {
+            tenant.logger.warning(
+                "the store closes with unfinished calls; keys of waiters for locks may stay until their leases end")
+        }
         let tasks = entries.withLock { $0.values.map(\.task) }
         for task in tasks { task.cancel() }
         for task in tasks { await task.value }

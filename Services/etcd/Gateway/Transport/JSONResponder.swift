@@ -27,7 +27,7 @@ struct JSONResponder: Sendable {
                     response: response.head, body: request.method == .head ? ResponseBody() : response.body)
                 // Many clients read a refusal only when they have sent their whole body.
                 while try await parts.next() != nil {}
-            }, configuration: HTTP1Channel.Configuration(additionalChannelHandlers: [ErrorWitness(for: accepted)]))
+            }, configuration: HTTP1Channel.Configuration(additionalChannelHandlers: [HTTPConnectionEnd(for: accepted)]))
         server.setup(channel: channel, logger: logger).whenComplete { result in
             let connection: HTTP1Channel.Value
             do { connection = try result.get() } catch { return accepted.close(after: error) }
@@ -143,20 +143,6 @@ struct JSONResponder: Sendable {
         }
         caller.tenant.meter.noteEnd(with: await failure.map(head.counted))
         if let error = await failure { try await writer.write(ByteBuffer(string: error.jsonInStream)) }
-    }
-}
-
-/// Keeps an error of a connection for the log, since the HTTP server ends it without a word.
-private final class ErrorWitness: ChannelInboundHandler, RemovableChannelHandler {
-    typealias InboundIn = NIOAny
-
-    private let connection: AcceptedConnection
-
-    init(for connection: AcceptedConnection) { self.connection = connection }
-
-    func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        connection.note(error)
-        context.fireErrorCaught(error)
     }
 }
 

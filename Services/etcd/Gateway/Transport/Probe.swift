@@ -34,10 +34,12 @@ struct Probe {
         checks.removeAll { query[values: "exclude"].contains($0.rawValue[...]) }
     }
 
-    /// The page of the first store that fails a check.
+    /// A check fails if it does so for any of the stores.
     func respond(for tenants: [Tenant]) async -> Response {
-        var failures: [Check: String] = [:]
-        for tenant in tenants where failures.isEmpty { failures = await self.failures(of: tenant) }
+        let failures = await withTaskGroup(of: [Check: String].self) { group in
+            for tenant in tenants { group.addTask { await self.failures(of: tenant) } }
+            return await group.reduce(into: [Check: String]()) { $0.merge($1) { first, _ in first } }
+        }
         let status: HTTPResponse.Status = failures.isEmpty ? .ok : .serviceUnavailable
         if isJSON {
             let reason = checks.compactMap { failures[$0] }.first ?? ""
