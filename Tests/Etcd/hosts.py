@@ -86,7 +86,7 @@ class Group:
         return self
 
     def __exit__(self, failure: object, *_: object) -> None:
-        crashes = [each.output()[-3_000:] for each in self.programs if each.process.poll() in (-4, -6, -11)]
+        crashes = [each.output()[-20_000:] for each in self.programs if each.process.poll() in (-4, -6, -11)]
         for program in reversed(self.programs):
             program.kill()
             if failure:

@@ -41,6 +41,9 @@ class Damage(random.Random):
         return b"".join(encode({self.choice([1, 1, 2, 2, 3, 4, self.randint(1, 13)]): self.choice(kinds)()})
                         for _ in range(self.randrange(5)))
 
+    def number(self, match):
+        return match[0] if self.random() < 0.9 else str(self.choice(NUMBERS) * self.choice([1, -1]))
+
     def timeout(self):
         return self.choice(["1n", "2m", "0S", "99999999H", "4294967295S", "-1S", "m", ""] + ["1S"] * 8)
 
@@ -100,9 +103,11 @@ class FuzzTests(unittest.TestCase):
         for _ in range(20):
             path, fields = requests.next()
             if damage.random() < 0.1:
-                path, fields = damage.choice(PATHS), {damage.choice(["create_request", "leader"]): fields}
+                inner = fields | {"filters": [0, 1], "start_revision": 0, "watch_id": 0, "rev": 1}
+                path, fields = damage.choice(PATHS), {"create_request": inner, "leader": inner, "lease": 1, "alarm": 1}
             timeout = {"Grpc-Timeout": "5m"} if path in PATHS else {}
-            client.connection.request("POST", f"/v3/{path}", damage.spoil(json.dumps(fields).encode()), timeout)
+            body = damage.spoil(re.sub(r"(?<= )\d+", damage.number, json.dumps(fields)).encode())
+            client.connection.request("POST", f"/v3/{path}", body, timeout)
             for line in client.connection.getresponse().read().splitlines():
                 self.assertIsInstance(json.loads(line), dict)
         with socket.create_connection(client.address.split(":"), 60) as raw, contextlib.suppress(ConnectionError):

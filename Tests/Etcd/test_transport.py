@@ -5,6 +5,7 @@ import itertools
 import re
 import select
 import signal
+import subprocess
 import unittest
 
 from grpc_client import DATA, Connection, curl, encode, framed
@@ -46,6 +47,7 @@ class TransportTests(unittest.TestCase):
         select.select([idle.socket], [], [], 60)
         self.client.put("crossing")
         self.assertIsNone(self.client.connection.sock, "the answer says that the connection ends")
+        self.assertRaises(subprocess.TimeoutExpired, self.gateway.process.wait, 1.5)
         for connection, running in [(idle, []), (self.connection, listing)]:
             crossing = connection.call("KV/Put", {1: b"a"})
             self.assertEqual(sorted(stream for stream, _ in connection.messages), [*running, crossing])

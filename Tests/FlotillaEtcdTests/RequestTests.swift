@@ -18,6 +18,8 @@ struct RequestTests {
         (#"{"success":[{"request_put":{"key":"*"}}]}"#, "success[0].request_put.key: "),
         (#"{"failure":[{"requestRange":{"limit":1.5}}]}"#, "failure[0].requestRange.limit: "),
         (#"{"compare":[{"key":"YQ==","target":9}]}"#, "compare.target: 9 "),
+        (#"{"compare":[{"key":"YQ==","target":-9223372036854775808}]}"#, "compare[0].target: "),
+        (#"{"x":1,"compare":[{"key":"YQ==","result":4294967297}]}"#, "compare[0].result: "),
         (#"{"compare":{}}"#, "compare: "), ("[]", "the body: "), ("{", "the body has no whole"),
         ("{]", "the body is not JSON"),
         (String(repeating: "[", count: 33), "the request has more than 32 levels"),

@@ -174,8 +174,8 @@ final class Tenant: Sendable {
 
     private var cure: String {
         ". Restore the store with 'flotilla-archiver restore --raise'. To serve a new one, "
-            + (settings.neverCreates ? "run 'flotilla cluster start \(name) --machine tree' and " : "")
-            + "restart the gateway"
+            + (settings.neverCreates ? "run 'flotilla cluster start \(name) --machine tree', and " : "")
+            + "restart a gateway that has served the old one"
     }
 
     var isReady: Bool { state.withLock { $0.isReady } }

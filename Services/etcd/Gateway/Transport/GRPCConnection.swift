@@ -23,6 +23,7 @@ final class GRPCConnection: ChannelInboundHandler {
     private var unsent: [(frame: HTTP2Frame, promise: EventLoopPromise<Void>?)] = []
     private var isFlushPlanned = false
     private var isRefilling = false
+    private var lastFlush = NIODeadline.distantPast
     /// One timer serves the deadlines of all calls.
     private var timer: (time: NIODeadline, task: Scheduled<Void>)?
     private var stop = GracefulStop()
@@ -75,7 +76,9 @@ final class GRPCConnection: ChannelInboundHandler {
     private func beginToStop() {
         stop.begin()
         planFlush()
-        loop.assumeIsolated().scheduleTask(in: .seconds(1)) { [self, wasIdle = streams.isEmpty, last = lastStream] in
+        // A recent answer may still be on its way. If the client sent a frame after the close, the reset would drop it.
+        let idleAt = max(loop.now + .seconds(1), lastFlush + .seconds(6))
+        loop.assumeIsolated().scheduleTask(deadline: idleAt) { [self, wasIdle = streams.isEmpty, last = lastStream] in
             guard wasIdle, lastStream == last, connection.channel.isWritable else { return }
             stop.endIdle(lastStream: last)
             planFlush()
@@ -234,7 +237,7 @@ final class GRPCConnection: ChannelInboundHandler {
     }
 
     private func flush() {
-        isFlushPlanned = false
+        (isFlushPlanned, lastFlush) = (false, loop.now)
         for (frame, promise) in exchange(&unsent, with: []) {
             if let context {
                 context.write(wrapOutboundOut(frame), promise: promise)

@@ -44,13 +44,13 @@ enum JSONRequest {
     /// a client has written `GRAETER`. So it runs strictly first.
     static func encode(_ text: [UInt8], as type: any Message.Type) throws -> Encoded {
         let json = text.contains(UInt8(ascii: "\\")) ? withPlainBase64(text) : text
-        if let message = try? type.init(jsonUTF8Bytes: json) { return try message.encoded() }
+        if let message = try? type.init(checkedJSON: json) { return try message.encoded() }
         do {
             var search = FaultSearch(type: type)
             try search.check(JSONSerialization.jsonObject(with: Data(json)), at: "") { $0 }
             var options = JSONDecodingOptions()
             options.ignoreUnknownFields = true
-            return try type.init(jsonUTF8Bytes: json, options: options).encoded()
+            return try type.init(checkedJSON: json, options: options).encoded()
         } catch let error as JSONDecodingError {
             throw EtcdError(.invalidArgument, "the body is not a valid \(type.protoMessageName): \(error)")
         } catch {
@@ -98,7 +98,7 @@ private struct FaultSearch {
         let (object, list) = (value as? [String: Any], value as? [Any])
         let shell: Any = object != nil ? [String: Any]() : list != nil ? [Any]() : value
         do {
-            _ = try type.init(jsonUTF8Data: JSONSerialization.data(withJSONObject: enclose(shell)))
+            _ = try type.init(checkedJSON: [UInt8](JSONSerialization.data(withJSONObject: enclose(shell))))
         } catch JSONDecodingError.unknownField {
             return
         } catch {
