@@ -44,6 +44,8 @@ extension SharedTree {
             if isLeaf {
                 let low = start.map { position(of: $0).position } ?? 0
                 let high = end.map { position(of: $0).position } ?? elements.count
+                // The first leaf of a visit is often its last one, and only one element is needed.
+                if start == nil { prefetch(elements[..<high], isWanted) }
                 return elements[low..<max(low, high)].allSatisfy { !isWanted($0.summary) || body($0) }
             }
             let low = start.map(childPosition) ?? 0
@@ -51,6 +53,13 @@ extension SharedTree {
             return (low..<max(low, high + 1)).allSatisfy { position in
                 children[position].visit(
                     from: position == low ? start : nil, to: position == high ? end : nil, isWanted, body)
+            }
+        }
+
+        /// This must not retain an element, since that would wait for its memory.
+        private func prefetch(_ elements: ArraySlice<Element>, _ isWanted: (SharedTreeSummary) -> Bool) {
+            for position in elements.indices where isWanted(elements[position].summary) {
+                elements[position].prefetch()
             }
         }
 

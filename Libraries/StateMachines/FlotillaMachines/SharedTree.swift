@@ -5,11 +5,14 @@ protocol SharedTreeElement: Sendable {
     /// Negative, zero or positive as the element comes before, at or after a key.
     func compare(to key: Key) -> Int
     var summary: SharedTreeSummary { get }
+    /// Called shortly before the element is visited.
+    func prefetch()
 }
 
 extension SharedTreeElement {
     func compare(to other: Key) -> Int { key < other ? -1 : key == other ? 0 : 1 }
     var summary: SharedTreeSummary { SharedTreeSummary(count: 1) }
+    func prefetch() {}
 }
 
 /// What a node knows about all elements below it.

@@ -51,7 +51,13 @@ final class TreeRunner {
 
     func ask(_ query: Tree.Query) throws -> Tree.Reply {
         let context = QueryContext(index: 1, term: term, machineVersion: 0)
-        return try Tree.Reply(wholePiece: encoded(tree.answer(Tree.Query(wholePiece: encoded(query)), at: context)))
+        var bytes = ByteBuffer()
+        _ = try tree.answerQuery(encoded(query), at: context, into: &bytes)
+        let reply = try Tree.Reply(wholePiece: bytes)
+        // Pages are written and read without copies too.
+        let isSame = try reply == tree.answer(query, at: context) && reply == Tree.Reply(sharing: bytes)
+        #expect(isSame)
+        return reply
     }
 
     private func carryOut(_ effects: Effects) throws {

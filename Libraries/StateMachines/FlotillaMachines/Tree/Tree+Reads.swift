@@ -3,9 +3,9 @@ import NIOCore
 /// Reads of keys and of changes. Each ends when its budget is spent, and says where to go on.
 extension Tree {
     func page(of read: Read, _ budget: inout TreeBudget) throws(Refusal) -> Page {
-        let revision = read.revision > 0 ? read.revision : .max
-        if read.content == .count { return count(read.range, at: revision, &budget) }
-        var page = scan(read, at: revision, &budget)
+        if read.content == .count { return count(read.range, at: read.lastRevision, &budget) }
+        let (found, next) = scan(read, &budget)
+        var page = Page(items: found.map { $0.item(withValue: read.hasValues) }, next: next)
         if let order = read.order {
             guard page.next == nil else { throw TreeBudget.refusal }
             page.items.sort(by: order.areInOrder)
@@ -21,16 +21,29 @@ extension Tree {
         return page
     }
 
-    /// Collects the items in the order of their keys, and one more than the limit.
-    private func scan(_ read: Read, at revision: Int64, _ budget: inout TreeBudget) -> Page {
-        let hasValues = read.content == .values || read.order?.field == .value
+    /// Writes the reply that has the page of a read without an order. Each value is copied once, from its record into the buffer.
+    func writePage(of read: Read, into buffer: inout ByteBuffer) throws(Refusal) {
+        try checkReadable(max(0, read.revision))
+        var budget = TreeBudget.page
+        let (found, next) = scan(read, &budget)
+        let kept = found.prefix(read.limit > 0 ? read.limit : .max)
+        buffer.reserveCapacity(
+            minimumWritableBytes: kept.reduce(64) { $0 + $1.itemByteCount(withValue: read.hasValues) })
+        reply(.done).encodePageHead(itemCount: kept.count, into: &buffer)
+        for record in kept { record.encodeItem(withValue: read.hasValues, into: &buffer) }
+        Page(count: kept.count, isCut: kept.count < found.count, next: next).encodeAfterItems(into: &buffer)
+    }
+
+    /// Collects the records in the order of their keys, and one more than the limit.
+    private func scan(_ read: Read, _ budget: inout TreeBudget) -> (found: [TreeRecord], next: Key?) {
+        let (hasValues, revision) = (read.hasValues, read.lastRevision)
         let limit = read.limit > 0 && read.order == nil ? read.limit : .max
-        var page = Page()
+        var (found, next): ([TreeRecord], Key?) = ([], nil)
         var seek: Key? = read.range.start
-        while let start = seek.take(), page.items.count <= limit {
+        while let start = seek.take(), found.count <= limit {
             records.visit(KeyRange(from: start, to: read.range.end), at: revision) { newest in
                 guard !budget.isSpent else {
-                    page.next = newest.key
+                    next = newest.key
                     return false
                 }
                 budget.spend(bytes: newest.keyByteCount)
@@ -42,13 +55,12 @@ extension Tree {
                     read.createRevisions.contains(record.header.createRevision)
                 else { return true }
                 budget.bytes -= (hasValues ? record.byteCount : record.keyByteCount) - newest.keyByteCount
-                let item = record.item(withValue: hasValues)
-                page.items.append(item)
-                if let offset = read.branchOffset { seek = item.key.endOfSubtree(at: offset) }
-                return seek == nil && page.items.count <= limit
+                found.append(record)
+                if let offset = read.branchOffset { seek = record.key.endOfSubtree(at: offset) }
+                return seek == nil && found.count <= limit
             }
         }
-        return page
+        return (found, next)
     }
 
     /// The present count comes from the index. For the past, only the keys that have changed since are looked at.
@@ -109,4 +121,9 @@ extension Tree {
         let new = cause == .put ? event.record.item() : nil
         return Change(key: new?.key ?? event.record.key, position: event.key, cause: cause, old: old, new: new)
     }
+}
+
+extension Tree.Read {
+    fileprivate var hasValues: Bool { content == .values || order?.field == .value }
+    fileprivate var lastRevision: Int64 { revision > 0 ? revision : .max }
 }

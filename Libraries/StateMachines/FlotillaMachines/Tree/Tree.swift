@@ -118,6 +118,19 @@ public struct Tree: StateMachine, MachineWithScans {
         do { return reply(try outcome(of: query)) } catch { return reply(.refused(error)) }
     }
 
+    @_documentation(visibility: internal)
+    public func answerQuery(
+        _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
+    ) throws(WireError) -> PendingRead? {
+        var reader = WireReader(query: query)
+        switch try Query(from: &reader) {
+        case .page(let read) where read.order == nil && read.content != .count:
+            do { try writePage(of: read, into: &buffer) } catch { reply(.refused(error)).encode(into: &buffer) }
+        case let other: answer(other, at: context).encode(into: &buffer)
+        }
+        return nil
+    }
+
     private func outcome(of query: Query) throws(Refusal) -> Outcome {
         switch query {
         case .revision: return .done

@@ -55,18 +55,31 @@ extension Tree {
     }
 }
 
+extension Tree.Item {
+    /// A delete, for protocols that show it as an item.
+    package init(deleted key: Tree.Key, at revision: Int64) {
+        self.init(key: key, value: ByteBuffer(), version: 0, createRevision: 0, revision: revision, lifetime: .forever)
+    }
+}
+
 extension Tree.Item: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         buffer.write(treeKey: key)
         buffer.writeBlock(value)
-        buffer.writeMultipleIntegers(version, createRevision, revision, endianness: .little)
+        buffer.write(numbers: version, createRevision, revision)
         lifetime.encode(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
         // The value is copied. A slice would keep its whole page in memory, for as long as a projection has it.
+        try self.init(sharing: &reader)
+        value = value.withUnsafeReadableBytes { ByteBuffer(bytes: $0) }
+    }
+
+    /// The value is a slice of the reader's bytes.
+    init(sharing reader: inout WireReader) throws(WireError) {
         self.init(
-            key: try reader.treeKey(), value: try reader.treeValue().withUnsafeReadableBytes { ByteBuffer(bytes: $0) },
+            key: try reader.treeKey(), value: try reader.treeValue(),
             version: try reader.counter(), createRevision: try reader.counter(), revision: try reader.counter(),
             lifetime: try Tree.Lifetime(from: &reader))
     }

@@ -15,7 +15,13 @@ extension Tree {
         public init(from start: Key, to end: Key?) { (self.start, self.end) = (start, end) }
 
         /// A single key.
-        public init(_ key: Key) { self.init(from: key, to: Key(key.bytes + [0])) }
+        public init(_ key: Key) {
+            let end = [UInt8](unsafeUninitializedCapacity: key.bytes.count + 1) { bytes, count in
+                count = bytes.initialize(fromContentsOf: key.bytes) + 1
+                bytes[count - 1] = 0
+            }
+            self.init(from: key, to: Key(end))
+        }
 
         /// The keys that begin with some bytes.
         public init(prefix: [UInt8]) {
@@ -29,7 +35,9 @@ extension Tree {
         func reaches(_ key: Key) -> Bool { end.map { key < $0 } ?? true }
 
         package var isSingleKey: Bool {
-            end.map { $0.bytes.last == 0 && $0.bytes.dropLast() == start.bytes[...] } ?? false
+            end.map {
+                $0.bytes.count == start.bytes.count + 1 && $0.bytes.last == 0 && $0.bytes.starts(with: start.bytes)
+            } ?? false
         }
 
         var byteCount: Int { start.bytes.count + (isSingleKey ? 0 : end?.bytes.count ?? 0) }

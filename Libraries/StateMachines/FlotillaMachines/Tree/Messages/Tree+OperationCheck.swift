@@ -6,8 +6,8 @@ extension Tree.Operation {
         var size = OperationSize()
         try size.add(self, depth: 0)
         guard case .transaction(let transaction) = self else { return }
-        _ = try WrittenKeys(transaction.success)
-        _ = try WrittenKeys(transaction.failure)
+        try WrittenKeys.check(transaction.success)
+        try WrittenKeys.check(transaction.failure)
     }
 }
 
@@ -33,7 +33,8 @@ private struct OperationSize {
                 (depth + 1) * (transaction.conditions.count + transaction.success.count + transaction.failure.count)
             try Limits.check(count, "reads and writes in a transaction", atMost: Limits.operations, "operations")
             for condition in transaction.conditions { try add(condition) }
-            for next in transaction.success + transaction.failure { try add(next, depth: depth + 1) }
+            for next in transaction.success { try add(next, depth: depth + 1) }
+            for next in transaction.failure { try add(next, depth: depth + 1) }
             try Limits.check(bytes, "bytes in a transaction", atMost: Limits.transactionBytes, "transactionBytes")
         }
     }
@@ -76,6 +77,12 @@ private struct WrittenKeys {
     private var puts: Set<Tree.Key> = []
     private var deletes: Set<Tree.Key> = []
     private var ranges: [Tree.KeyRange] = []
+
+    static func check(_ operations: [Tree.Operation]) throws(Tree.Refusal) {
+        // The usual branch is one put, which needs no sets.
+        if operations.count == 1, case .put = operations[0] { return }
+        _ = try WrittenKeys(operations)
+    }
 
     init(_ operations: [Tree.Operation]) throws(Tree.Refusal) {
         // A key may be put again after a delete without an end.

@@ -89,9 +89,10 @@ extension Tree {
 extension Tree.Read: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         range.encode(into: &buffer)
-        buffer.writeMultipleIntegers(
-            content.rawValue, revision, Int64(limit), revisions.lowerBound, revisions.upperBound,
-            createRevisions.lowerBound, createRevisions.upperBound, endianness: .little)
+        buffer.write(tag: content.rawValue)
+        buffer.write(
+            numbers: revision, Int64(limit), revisions.lowerBound, revisions.upperBound, createRevisions.lowerBound,
+            createRevisions.upperBound)
         buffer.write(optional: pattern)
         buffer.write(optional: branchOffset.map { Int64($0) })
         buffer.write(optional: order)
@@ -116,14 +117,22 @@ extension Tree.Read: WireCodable {
 extension Tree.Page: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         buffer.write(all: items)
+        encodeAfterItems(into: &buffer)
+    }
+
+    func encodeAfterItems(into buffer: inout ByteBuffer) {
         buffer.write(number: count)
         buffer.writeBool(isCut)
         buffer.write(optionalKey: next)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
+        try self.init(items: try reader.all(), restFrom: &reader)
+    }
+
+    init(items: [Tree.Item], restFrom reader: inout WireReader) throws(WireError) {
         self.init(
-            items: try reader.all(), count: try reader.number(), isCut: try reader.bool(),
+            items: items, count: try reader.number(), isCut: try reader.bool(),
             next: try reader.optionalKey())
     }
 }

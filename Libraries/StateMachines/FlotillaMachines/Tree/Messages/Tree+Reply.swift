@@ -77,7 +77,32 @@ extension Tree.Reply: WireCodable {
     }
 }
 
+/// Pages are long, so they can be written and read without a copy of each value.
+extension Tree.Reply {
+    /// Writes what comes before the items, if the outcome is a page.
+    func encodePageHead(itemCount: Int, into buffer: inout ByteBuffer) {
+        buffer.writeMultipleIntegers(
+            revision, compactedRevision, Tree.Outcome.pageTag, UInt32(itemCount), endianness: .little)
+    }
+
+    /// Reads a reply. Each value of a page keeps all these bytes in memory.
+    package init(sharing bytes: ByteBuffer) throws(WireError) {
+        var reader = WireReader(bytes)
+        self.init(revision: try reader.counter(), compactedRevision: try reader.counter(), outcome: .done)
+        var page = reader
+        if try page.tag() == Tree.Outcome.pageTag {
+            var items: [Tree.Item] = []
+            for _ in 0..<(try page.integer(as: UInt32.self)) { items.append(try Tree.Item(sharing: &page)) }
+            outcome = .page(try Tree.Page(items: items, restFrom: &page))
+        } else {
+            outcome = try Tree.Outcome(from: &reader)
+        }
+    }
+}
+
 extension Tree.Outcome: WireCodable {
+    fileprivate static let pageTag: UInt8 = 4
+
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .done: buffer.write(tag: 1)
@@ -87,7 +112,7 @@ extension Tree.Outcome: WireCodable {
         case .deleted(let count, let previous):
             buffer.write(tag: 3, Int64(count))
             buffer.write(all: previous)
-        case .page(let page): buffer.write(tag: 4, page)
+        case .page(let page): buffer.write(tag: Self.pageTag, page)
         case .transaction(let succeeded, let outcomes):
             buffer.write(tag: 5)
             buffer.writeBool(succeeded)
@@ -113,7 +138,7 @@ extension Tree.Outcome: WireCodable {
         case 1: self = .done
         case 2: self = .stored(previous: try reader.optional())
         case 3: self = .deleted(count: try reader.number(), previous: try reader.all())
-        case 4: self = .page(try Tree.Page(from: &reader))
+        case Self.pageTag: self = .page(try Tree.Page(from: &reader))
         case 5:
             self = .transaction(
                 succeeded: try reader.bool(),

@@ -12,6 +12,17 @@ extension ByteBuffer {
 
     mutating func write(number: Int) { writeLittle(Int64(number)) }
 
+    /// Writes numbers with one check of the buffer.
+    @inline(__always)
+    mutating func write(numbers: Int64...) {
+        writeInPlace(atMost: 8 * numbers.count) { room in
+            for (place, number) in numbers.enumerated() {
+                room.storeBytes(of: number.littleEndian, toByteOffset: 8 * place, as: Int64.self)
+            }
+            return 8 * numbers.count
+        }
+    }
+
     mutating func write(treeKey key: Tree.Key) {
         writeLittle(UInt32(key.bytes.count))
         key.bytes.withUnsafeBytes { writeRaw($0) }

@@ -91,16 +91,40 @@ struct TreeRecord: @unchecked Sendable {
         withBytes(range) { own in key.bytes.withUnsafeBytes { ByteOrder.compare(own, $0) } }
     }
 
+    private var lifetime: Tree.Lifetime {
+        switch header.kind {
+        case .leased: .lease(Tree.Lease(id: header.holder))
+        case .expiring: .seconds(Int(header.seconds))
+        case .owned: .whileExists(TreePath(key: owner))
+        default: .forever
+        }
+    }
+
+    /// Has the processor fetch the start of the record. Neighbours by key are rarely neighbours in memory.
+    func prefetch() { MemoryRange(of: storage, bytes: 384).prefetch() }
+
+    /// No less than `encodeItem` writes.
+    func itemByteCount(withValue: Bool) -> Int {
+        Int(header.ownerEnd - (withValue ? 0 : header.valueEnd - header.keyEnd)) + 41
+    }
+
+    /// Writes the same bytes as `item(withValue:)` would.
+    func encodeItem(withValue: Bool, into buffer: inout ByteBuffer) {
+        let header = header
+        writeBlock(0..<header.keyEnd, into: &buffer)
+        writeBlock(withValue ? header.keyEnd..<header.valueEnd : 0..<0, into: &buffer)
+        buffer.write(numbers: header.version, header.createRevision, header.revision)
+        lifetime.encode(into: &buffer)
+    }
+
+    private func writeBlock(_ part: Range<UInt32>, into buffer: inout ByteBuffer) {
+        buffer.writeLittle(UInt32(part.count))
+        withBytes(part) { buffer.writeRaw($0) }
+    }
+
     /// What clients see of a put.
     func item(withValue: Bool = true) -> Tree.Item {
-        let lifetime: Tree.Lifetime =
-            switch header.kind {
-            case .leased: .lease(Tree.Lease(id: header.holder))
-            case .expiring: .seconds(Int(header.seconds))
-            case .owned: .whileExists(TreePath(key: owner))
-            default: .forever
-            }
-        return Tree.Item(
+        Tree.Item(
             key: key, value: withValue ? value : ByteBuffer(), version: header.version,
             createRevision: header.createRevision, revision: header.revision, lifetime: lifetime)
     }
@@ -113,8 +137,7 @@ extension TreeRecord: WireCodable {
             header.kind.rawValue, header.revision, header.place, header.createRevision, header.version, header.holder,
             header.seconds, header.skipRevision, header.skipPlace, endianness: .little)
         for part in [0..<header.keyEnd, header.keyEnd..<header.valueEnd, header.valueEnd..<header.ownerEnd] {
-            buffer.writeLittle(UInt32(part.count))
-            withBytes(part) { buffer.writeRaw($0) }
+            writeBlock(part, into: &buffer)
         }
     }
 

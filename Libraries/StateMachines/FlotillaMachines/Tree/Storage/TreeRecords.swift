@@ -15,6 +15,7 @@ struct TreeRecords: Sendable {
         }
 
         var key: Tree.Key { record.key }
+        func prefetch() { record.prefetch() }
         func compare(to key: Tree.Key) -> Int { record.compareKey(to: key) }
         var summary: SharedTreeSummary { SharedTreeSummary(count: stamp > 0 ? 1 : 0, revision: abs(stamp)) }
     }
@@ -23,6 +24,8 @@ struct TreeRecords: Sendable {
         let key: Tree.Position
         let record: TreeRecord
         var replaced: TreeRecord?
+
+        func prefetch() { record.prefetch() }
 
         /// The memory that dropping it frees.
         var byteCount: Int {
