@@ -33,7 +33,7 @@ let hummingbird = service("Hummingbird", of: "hummingbird")
 let hummingbirdCore = service("HummingbirdCore", of: "hummingbird")
 let hummingbirdTLS = service("HummingbirdTLS", of: "hummingbird")
 let protobuf = service("SwiftProtobuf", of: "swift-protobuf")
-let nioHTTP2 = service("NIOHTTP2", of: "swift-nio-http2")
+let nioHPACK = service("NIOHPACK", of: "swift-nio-http2")
 let histogram = service("Histogram", of: "hdrhistogram-swift")
 
 // Switch: `make test` builds optimised code with the checks of a debug build, and takes warnings for errors.
@@ -70,8 +70,8 @@ func library(_ name: String, in group: String, _ dependencies: [Target.Dependenc
 }
 
 /// A library that is part of a service, of an example or of the tests.
-func part(_ name: String, in folder: String, _ dependencies: [Target.Dependency]) -> Target {
-    .target(name: name, dependencies: dependencies, path: folder, swiftSettings: outer)
+func part(_ name: String, in folder: String, _ dependencies: [Target.Dependency], isHot: Bool = false) -> Target {
+    .target(name: name, dependencies: dependencies, path: folder, swiftSettings: isHot && !isTested ? hot : outer)
 }
 
 func program(_ name: String, in folder: String, _ dependencies: [Target.Dependency]) -> Target {
@@ -215,9 +215,9 @@ let gateway: [Target] = [
         [
             "EtcdMessages", "Flotilla", "FlotillaAccess", "FlotillaDNS", "FlotillaSecurity", "FlotillaServing",
             "FlotillaText",
-            "CFlotilla", protobuf, nioHTTP2, hummingbird, hummingbirdCore, arguments, lifecycle, logging, nioCore,
-            nioPosix, crypto,
-        ]),
+            "CFlotilla", protobuf, nioHPACK, hummingbird, hummingbirdCore, arguments, lifecycle, logging, nioCore,
+            nioPosix, crypto, deque,
+        ], isHot: true),
     program("FlotillaEtcdCommand", in: "Services/etcd/Main", ["FlotillaEtcd", "FlotillaServing"]),
     tests(
         "FlotillaEtcdTests",

@@ -8,7 +8,7 @@ import signal
 import subprocess
 import unittest
 
-from grpc_client import DATA, Connection, curl, encode, framed
+from grpc_client import DATA, PING, Connection, curl, encode, framed
 from hosts import ROOT, FlotillaHosts, run, until
 
 
@@ -32,9 +32,9 @@ class TransportTests(unittest.TestCase):
     def test_many_calls_wait_behind_a_full_socket_and_some_are_cancelled(self):
         connection, listing = self.connection, self.fill_socket()
         reads = self.answered(lambda: [connection.call("KV/Range", {1: b"a"}) for _ in range(12_000)])
-        for stream in reversed(reads[100:]):
+        for stream in reads[::2]:
             connection.cancel(stream)
-        expected = listing + reads[:100] + self.answered(lambda: [connection.call("KV/Put", {1: b"a"})])
+        expected = listing + reads[1::2] + self.answered(lambda: [connection.call("KV/Put", {1: b"a"})])
         self.assertEqual(sorted(each for each, _ in itertools.islice(connection.messages, len(expected))), expected)
         self.assertEqual(connection.goodbyes, [])
 
@@ -70,10 +70,16 @@ class TransportTests(unittest.TestCase):
         for path, status in [("/v3/kv/put", 429), ("/other", 404)]:
             self.assertEqual(self.hosts.client().request("POST", path, " " * 48_000_000, Connection="close")[0], status)
 
+    def test_a_client_that_pings_and_never_reads_is_disconnected(self):
+        with self.assertRaises(ConnectionError):
+            for _ in range(1_000):
+                self.connection.socket.sendall((bytes([0, 0, 8, PING]) + bytes(13)) * 10_000)
+        until("the reason", lambda: "reads nothing" in self.gateway.output())
+
     def test_the_log_says_why_a_connection_was_closed(self):
         self.connection.frame(DATA, 99, framed(encode({})))
         self.assertEqual(list(self.connection.messages), [])
         self.assertEqual(self.client.request("POST", "/v3/kv/put", **{"Content-Length": "x"})[0], 400)
         run("curl", self.url.replace("http", "https"), status=35)
-        reasons = ["NoSuchStream", "content-length", "TLS on a plain port"]
+        reasons = ["stream 99", "content-length", "TLS on a plain port"]
         until("all reasons", lambda: all(re.search(f"has ended: .*{each}", self.gateway.output()) for each in reasons))

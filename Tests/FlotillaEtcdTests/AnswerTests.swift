@@ -46,15 +46,47 @@ struct AnswerTests {
         #expect(messages.allSatisfy { $0.watchID == 7 && $0.header.revision == 2 })
     }
 
+    @Test(arguments: [0, 1, 127, 128, 16_383, 16_384, Int64.max, -1, .min])
+    func `answers have the bytes that the generated types write`(number: Int64) throws {
+        var stored = item("k", revision: number, bytes: Int(number & 0xffff))
+        stored.lifetime = .lease(Tree.Lease(id: number))
+        let pair = Pair.with {
+            ($0.key, $0.value) = (Data("k".utf8), Data(stored.value.readableBytesView))
+            ($0.version, $0.createRevision, $0.modRevision, $0.lease) = (1, number, number, number)
+        }
+        let header = ResponseHeader.with {
+            ($0.clusterID, $0.memberID, $0.revision, $0.raftTerm) = (.max, UInt64(bitPattern: number), 9, 2)
+        }
+        var writer = AnswerWriter()
+        let outcomes: [Tree.Outcome] = [
+            .page(Tree.Page(count: 5)), .page(Tree.Page(items: [stored], isCut: true)),
+            .transaction(succeeded: false, [.stored(previous: stored)]), .deleted(count: 1, previous: [stored]),
+        ]
+        try writer.write(.transaction(succeeded: true, outcomes), header: header)
+        let range = RangeResponse.with { ($0.header, $0.kvs, $0.more, $0.count) = (.inner(8), [pair], true, 5) }
+        let put = ResponseOp.with { ($0.responsePut.header, $0.responsePut.prevKv) = (.inner(9), pair) }
+        let nested = TxnResponse.with { ($0.header, $0.responses) = (ResponseHeader(), [put]) }
+        let delete = DeleteRangeResponse.with { ($0.header, $0.deleted, $0.prevKvs) = (.inner(9), 1, [pair]) }
+        let expected = TxnResponse.with {
+            ($0.header, $0.succeeded) = (header, true)
+            $0.responses = [
+                .with { $0.responseRange = range }, .with { $0.responseTxn = nested },
+                .with { $0.responseDeleteRange = delete },
+            ]
+        }
+        #expect(try Encoded(buffer: writer.bytes) == expected.encoded())
+    }
+
     @Test func `a sorted range with a limit keeps only the best of its pages`() throws {
         var read = Tree.Read(Tree.KeyRange(prefix: []), limit: 3)
         read.order = Tree.Order(by: .revision, isDescending: true)
         var pairs = RangePairs(for: read)
         for number in 100..<200 {
-            try pairs.add(Tree.Page(items: [item("\(number)", revision: Int64(number % 50))]))
+            pairs.add(Tree.Page(items: [item("\(number)", revision: Int64(number % 50))]))
             #expect(pairs.byteCount < 1_000)
         }
-        let response = try RangeResponse(serializedBytes: pairs.finish(with: RangeResponse()))
-        #expect(response.kvs.map { String(decoding: $0.key, as: UTF8.self) } == ["149", "199", "148"] && pairs.isCut)
+        let response = try RangeResponse(
+            serializedBytes: Encoded(buffer: pairs.finish(header: ResponseHeader(), count: 100)))
+        #expect(response.kvs.map { String(decoding: $0.key, as: UTF8.self) } == ["149", "199", "148"] && response.more)
     }
 }

@@ -73,8 +73,13 @@ struct RequestTests {
         }
     }
 
-    @Test func `the text of an error stays text in a trailer`() {
-        #expect(HPACKHeaders.grpcTrailers(for: EtcdError(.notFound, "a\r\n%ü"))["grpc-message"] == ["a%0D%0A%25%C3%BC"])
+    @Test(arguments: [0, 110, 111, 238, 239, 1_900]) func `the text of an error stays text in a trailer`(
+        length: Int
+    ) throws {
+        let more = String(repeating: "x", count: length)
+        var block = ByteBuffer.grpcTrailers(for: EtcdError(.notFound, "a\r\n%ü" + more), withHead: false)
+        var decoder = HPACKDecoder(allocator: ByteBufferAllocator())
+        #expect(try decoder.decodeHeaders(from: &block)["grpc-message"] == ["a%0D%0A%25%C3%BC" + more])
     }
 
     @Test func `the calls of a store share a limit, and return their part`() throws {

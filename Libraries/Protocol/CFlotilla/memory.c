@@ -21,6 +21,13 @@ void flotilla_share_heap(void) {
 #endif
 }
 
+void flotilla_keep_freed_buffers(void) {
+#if defined(__GLIBC__)
+    mallopt(M_MMAP_THRESHOLD, 8 << 20);
+    mallopt(M_TRIM_THRESHOLD, 32 << 20);
+#endif
+}
+
 void flotilla_trim_heap(void) {
 #if defined(__GLIBC__)
     malloc_trim(0);

@@ -90,6 +90,8 @@ package struct EtcdCommand: AsyncParsableCommand {
     private func serve(_ source: ServiceSettings, _ logger: Logger) async throws {
         let settings = try GatewaySettings(self, source)
         flotilla_raise_open_files_limit()
+        // Otherwise page faults take 40 % of the time for a long answer.
+        flotilla_keep_freed_buffers()
         let security = try await GatewaySecurity(settings, logger: logger)
         let manager = ServiceManager(logger: logger)
         let readiness = Readiness(of: "etcd", under: manager)

@@ -43,7 +43,7 @@ final class Gateway: Service {
         // A cancellation stops it in the same way.
         try? await gracefulShutdown()
         for socket in sockets { socket.close(promise: nil) }
-        let deadline = ContinuousClock.now + RequestLimits.time
+        let deadline = ContinuousClock.now + Duration(RequestLimits.time)
         await closeConnections()
         await tenants.closeAll(by: deadline)
     }
@@ -99,7 +99,7 @@ final class Gateway: Service {
         let handler = ProtocolSwitch(on: connection) { [self] isHTTP2 in
             let caller = try admit(channel, named: boundary?.name, on: port)
             guard isHTTP2 else { return JSONResponder.add(to: connection, for: caller, logger: logger) }
-            try GRPCConnection.add(to: connection, for: caller)
+            try channel.pipeline.syncOperations.addHandler(GRPCConnection(connection, for: caller))
         }
         try channel.pipeline.syncOperations.addHandler(handler)
     }
@@ -136,7 +136,7 @@ final class Gateway: Service {
     private func closeConnections() async {
         let open = connections.withLock { Array($0.values) }
         logger.info("the gateway stops, and closes \(open.count) connections once their calls have ended")
-        for connection in open { connection.stop(within: RequestLimits.time) }
+        for connection in open { connection.stop(within: Duration(RequestLimits.time)) }
         // Clients have been told to go away by now, so they open their next streams at other gateways.
         for tenant in tenants.all { tenant.endWaitingCalls() }
         // This future never fails.

@@ -96,6 +96,9 @@ uint64_t flotilla_resident_bytes(void);
 /// Has all threads that start from now on share one heap, so that each can reuse what another has allocated. Only for glibc.
 void flotilla_share_heap(void);
 
+/// Has the heap keep freed buffers of a few megabytes for the next ones. Only for glibc.
+void flotilla_keep_freed_buffers(void);
+
 /// Gives the free pages of the heap back to the system. Only for glibc.
 void flotilla_trim_heap(void);
 

@@ -33,13 +33,19 @@ extension ClusterClient {
         _ query: Machine.Query, consistency: QueryConsistency = .consistent, after entry: AppliedEntry? = nil,
         timeout: Duration? = nil
     ) async throws -> QueryResult<Machine.Answer> {
-        var item = ByteBuffer()
-        QueryBatch.append(correlation: 0, after: entry, into: &item) { query.encode(into: &$0) }
+        let item = item(after: entry) { query.encode(into: &$0) }
         let raw = try await submit(item, OperationKind(consistency), timeout)
         return QueryResult(
             answer: try decode(raw.reply, as: Machine.Answer.self, what: "the answer"), index: raw.index,
             term: raw.term,
             server: raw.server, name: raw.leader)
+    }
+
+    /// A query as the client queues it.
+    package func item(after entry: AppliedEntry?, of encode: (inout ByteBuffer) -> Void) -> ByteBuffer {
+        var item = ByteBufferAllocator().buffer(capacity: 256)
+        QueryBatch.append(correlation: 0, after: entry, into: &item) { encode(&$0) }
+        return item
     }
 
     /// Sends a query to the member on a node, and returns the answer with the state that it comes from.

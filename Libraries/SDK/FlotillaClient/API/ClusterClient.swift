@@ -73,7 +73,7 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
 
     /// A command as the client queues it.
     package func item(of encode: (inout ByteBuffer) -> Void) -> ByteBuffer {
-        var item = ByteBuffer()
+        var item = ByteBufferAllocator().buffer(capacity: 512)
         CommandItem.append(hasSession: client.configuration.exactlyOnce, into: &item) { encode(&$0) }
         return item
     }
@@ -114,12 +114,8 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
         let ticket = client.submissions.nextNumber()
         let deadline = client.deadline(timeout)
         let result = await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
-                submit(
-                    SubmissionQueue.Waiter(
-                        route: route, kind: kind, item: item, sink: .caller(Caller(continuation)), correlation: ticket,
-                        deadline: deadline),
-                    continuation)
+            await withUnsafeContinuation { (continuation: UnsafeContinuation<Result<RawResult, any Error>, Never>) in
+                submit(item, kind, ticket: ticket, deadline: deadline) { continuation.resume(returning: $0) }
                 // `onCancel` may have run before the operation could be found.
                 if Task.isCancelled { client.cancel(ticket) }
             }
@@ -130,14 +126,18 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
         return try result.get()
     }
 
-    private func submit(
-        _ waiter: SubmissionQueue.Waiter, _ continuation: CheckedContinuation<Result<RawResult, any Error>, Never>
+    func submit(
+        _ item: ByteBuffer, _ kind: OperationKind, ticket: UInt64, deadline: NIODeadline,
+        _ complete: @escaping Caller.Complete
     ) {
+        let waiter = SubmissionQueue.Waiter(
+            route: route, kind: kind, item: item, sink: .caller(Caller(complete)), correlation: ticket,
+            deadline: deadline)
         let admission = client.submissions.submitOrWait(waiter)
         if case .accepted(let wake) = admission {
             if wake { client.wake() }
         } else {
-            continuation.resume(returning: .failure(admission.refusal))
+            complete(.failure(admission.refusal))
         }
     }
 }
@@ -183,7 +183,7 @@ extension SubmissionQueue.Admission {
 
 extension FlotillaClient {
     /// Ends the operation of a cancelled task.
-    func cancel(_ ticket: UInt64) {
+    package func cancel(_ ticket: UInt64) {
         eventLoop.execute { [core] in core.value.cancel(ticket) }
     }
 }

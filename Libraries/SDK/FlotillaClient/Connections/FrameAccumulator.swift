@@ -50,9 +50,9 @@ struct FrameAccumulator {
             rest = ByteBuffer()
             return
         }
-        // The length field may be false, so at most a megabyte is reserved before the bytes arrive. The memory of a longer
+        // The length field may be false, so at most two megabytes are reserved before the bytes arrive. The memory of a longer
         // frame doubles as it fills up.
-        let room = min(wanted, 1 << 20)
+        let room = min(wanted, 2 << 20)
         // No frame was returned from this memory, and it has the room.
         if rest.readerIndex == 0, rest.capacity >= room { return }
         var own = ByteBuffer()

@@ -52,27 +52,22 @@ enum OperationKind: Int, Sendable, CaseIterable {
 }
 
 /// The answer to an operation, not decoded yet.
-struct RawResult: Sendable {
-    var reply: ByteBuffer
-    var index: LogIndex
-    var term: Term
+package struct RawResult: Sendable {
+    package var reply: ByteBuffer
+    package var index: LogIndex
+    package var term: Term
     var server: ServerUID
-    var leader: ServerID?
+    package var leader: ServerID?
 }
 
-/// The task that waits for a command or query.
-///
-/// It is a class although it has only one field. The size of a continuation is known only at run time, so a struct that
-/// contains one could only be copied by slow calls into the runtime, for each operation.
+/// Waits for one command or query. It is a class, so that a slot needs only one pointer for it.
 final class Caller: Sendable {
-    private let continuation: CheckedContinuation<Result<RawResult, any Error>, Never>
+    typealias Complete = @Sendable (Result<RawResult, any Error>) -> Void
 
-    init(_ continuation: CheckedContinuation<Result<RawResult, any Error>, Never>) {
-        self.continuation = continuation
-    }
+    /// Must be called exactly once.
+    let resume: Complete
 
-    /// Resumes the task. Must be called exactly once.
-    func resume(_ outcome: Result<RawResult, any Error>) { continuation.resume(returning: outcome) }
+    init(_ resume: @escaping Complete) { self.resume = resume }
 }
 
 /// The receiver of an operation's result.

@@ -1,116 +1,76 @@
 import EtcdMessages
 import Flotilla
-import Foundation
-import SwiftProtobuf
+import NIOCore
 
 /// Ranges of any length. The first page fixes the revision, and the others read at it.
 extension Call {
-    func range(_ request: RangeRequest) async throws -> Encoded {
+    func range(_ request: RangeRequest) throws -> CallPlan {
         var read = try Tree.Read(request)
         read.revision = max(0, read.revision)
-        guard read.revision == 0 else { return try await answer(read, mayBeStale: request.serializable) }
-        return try await restartingAfterCompaction { try await answer(read, mayBeStale: request.serializable) }
+        guard read.range.isSingleKey, !read.hasFilters, !request.serializable else {
+            return .task { [read] in try await range(read, mayBeStale: request.serializable) }
+        }
+        return .request(StoreRequest(.page(read), to: link)) { call, reply in
+            let answer = try call.response(to: reply)
+            try call.memory.checkRoom(for: answer.readableBytes)
+            return answer
+        }
+    }
+
+    /// - Parameter header: `nil` for that of the first page.
+    func range(_ read: Tree.Read, mayBeStale: Bool, header: ResponseHeader? = nil) async throws -> ByteBuffer {
+        func answer() async throws -> ByteBuffer {
+            do { return try await collect(read, mayBeStale: mayBeStale, header, hasTurn: false) } catch is NeedsTurn {
+                // It starts again, so that it holds no page while it waits.
+                return try await link.longRanges.take {
+                    try await collect(read, mayBeStale: mayBeStale, header, hasTurn: true)
+                }
+            }
+        }
+        return try await read.revision > 0 ? answer() : restartingAfterCompaction(answer)
     }
 
     /// A client that reads the present does not expect to hear of a compaction.
     func restartingAfterCompaction<Value>(_ read: () async throws -> Value) async throws -> Value {
-        let deadline = ContinuousClock.now + RequestLimits.time
+        let deadline = NIODeadline.now() + RequestLimits.time
         repeat {
             do { return try await read() } catch let refusal as Tree.Refusal where refusal.reason == .compacted {}
-        } while .now < deadline
+        } while .now() < deadline
         throw EtcdError.timedOut
-    }
-
-    private func answer(_ read: Tree.Read, mayBeStale: Bool) async throws -> Encoded {
-        do { return try await collect(read, mayBeStale: mayBeStale, hasTurn: false) } catch is NeedsTurn {
-            // It starts again, so that it holds no page while it waits.
-            return try await link.longRanges.take { try await collect(read, mayBeStale: mayBeStale, hasTurn: true) }
-        }
     }
 
     private struct NeedsTurn: Error {}
 
-    private func collect(_ read: Tree.Read, mayBeStale: Bool, hasTurn: Bool) async throws -> Encoded {
+    private func collect(
+        _ read: Tree.Read, mayBeStale: Bool, _ header: ResponseHeader?, hasTurn: Bool
+    ) async throws -> ByteBuffer {
         var pairs = RangePairs(for: read)
-        var response = RangeResponse()
-        var (next, reserved) = (pairs.firstRead, 0)
+        var (next, header, count, reserved) = (pairs.firstRead, header, 0, 0)
+        var isFirst = true
         defer { memory.remove(reserved) }
         while true {
-            let reply = try await link.ask(.page(next), mayBeStale: mayBeStale).answer
+            let reply =
+                try await exchange(&isFirst, with: false) || mayBeStale
+                ? link.ask(.page(next), mayBeStale: mayBeStale).answer : link.readPast(next)
             let page = try reply.outcome.asPage()
-            if page.next != nil, !hasTurn { throw NeedsTurn() }
-            if !response.hasHeader { response.header = link.header(at: reply.revision) }
-            if next.revision == 0 { next.revision = reply.revision }
-            response.count += Int64(page.count)
-            try pairs.add(page)
+            if page.next != nil, !hasTurn, !caller.tenant.meter.isNearlyEmpty { throw NeedsTurn() }
+            let first = header ?? link.header(at: reply.revision)
+            header = first
+            if next.revision <= 0 { next.revision = reply.revision }
+            count += page.count
+            pairs.add(page)
             try memory.add(pairs.byteCount - reserved)
             reserved = pairs.byteCount
             if let start = page.next, next.content == .count || !pairs.isComplete {
                 next.range.start = start
+                // One more item shows whether the limit cuts something off.
+                if next.limit > 0 { next.limit = max(1, next.limit - page.items.count) }
             } else if next.content != .count, pairs.isComplete || read.hasFilters {
                 // The pages have not shown every key.
-                (next, response.count) = (Tree.Read(read.range, .count, at: next.revision), 0)
+                (next, count) = (Tree.Read(read.range, .count, at: next.revision), 0)
             } else {
-                response.more = pairs.isCut
-                return try pairs.finish(with: response)
+                return pairs.finish(header: first, count: count)
             }
         }
-    }
-}
-
-/// Collects the pairs of a range from its pages. Unless they must be sorted, each page is encoded at once.
-struct RangePairs {
-    private let read: Tree.Read
-    private var encoded: Encoded = []
-    private var encodedCount = 0
-    private var toSort: [Tree.Item] = []
-    private var bytesToSort = 0
-    /// Whether the limit has cut something off.
-    private(set) var isCut = false
-
-    init(for read: Tree.Read) { self.read = read }
-
-    /// The tree sorts only what fits one page, so the pages come by keys.
-    var firstRead: Tree.Read {
-        guard let order = read.order else { return read }
-        var plain = read
-        (plain.order, plain.limit, plain.content) = (nil, 0, order.field == .value ? .values : read.content)
-        return plain
-    }
-
-    var byteCount: Int { encoded.count + bytesToSort }
-    /// Whether later pages can add nothing.
-    var isComplete: Bool { isCut && read.order == nil }
-
-    mutating func add(_ page: Tree.Page) throws {
-        if page.isCut { isCut = true }
-        guard let order = read.order else { return try encode(page.items) }
-        toSort += page.items
-        bytesToSort += page.items.reduce(0) { $0 + $1.byteCount }
-        guard read.limit > 0, toSort.count > read.limit else { return }
-        isCut = true
-        guard toSort.count > 2 * read.limit else { return }
-        toSort = Array(toSort.sorted(by: order.areInOrder).prefix(read.limit))
-        bytesToSort = toSort.reduce(0) { $0 + $1.byteCount }
-    }
-
-    private mutating func encode(_ items: [Tree.Item]) throws {
-        let kept = items.prefix(read.limit > 0 ? read.limit - encodedCount : .max)
-        if kept.count < items.count { isCut = true }
-        encodedCount += kept.count
-        var part = RangeResponse()
-        part.kvs = kept.map { item in
-            var pair = Pair(item)
-            if read.content == .keys { pair.value.removeAll() }
-            return pair
-        }
-        encoded += try part.encoded()
-    }
-
-    /// - Parameter rest: the other fields of the response.
-    mutating func finish(with rest: RangeResponse) throws -> Encoded {
-        if let order = read.order { try encode(toSort.sorted(by: order.areInOrder)) }
-        encoded += try rest.encoded()
-        return encoded
     }
 }

@@ -1,6 +1,7 @@
 import EtcdMessages
 import Flotilla
 import FlotillaAccess
+import NIOCore
 import SwiftProtobuf
 
 /// The release of etcd that the gateway answers as.
@@ -35,7 +36,7 @@ extension Call {
         let result = if let current { current } else { try await link.ask(.status, mayBeStale: true) }
         let status = try result.answer.status()
         let leader = link.members.gateways(announced: status.gateways).first {
-            $0.home == result.name?.node.description
+            $0.home == result.source.leader?.node.description
         }
         return .with {
             ($0.header, $0.leader) = (link.header(at: result.answer.revision), leader?.memberID ?? link.memberID)
@@ -45,8 +46,8 @@ extension Call {
             // etcdctl divides by the size.
             $0.dbSize = Int64(max(1, status.byteCount))
             ($0.dbSizeInUse, $0.dbSizeQuota) = ($0.dbSize, Int64(status.limits?.maxBytes ?? 0))
-            ($0.raftIndex, $0.raftAppliedIndex) = (result.index.rawValue, result.index.rawValue)
-            $0.raftTerm = result.term.rawValue
+            ($0.raftIndex, $0.raftAppliedIndex) = (result.source.index.rawValue, result.source.index.rawValue)
+            $0.raftTerm = result.source.term.rawValue
             if current == nil { ($0.leader, $0.errors) = (0, [EtcdError.noLeader.message]) }
             if link.alarm.isOn(treeIsFull: status.isFull) { $0.errors += ["memberID:\(link.memberID) alarm:NOSPACE "] }
         }

@@ -1,28 +1,30 @@
 import EtcdMessages
 import Flotilla
+import NIOCore
 import SwiftProtobuf
 
 /// Puts, deletes and transactions.
 extension Call {
-    func put(_ request: PutRequest) async throws -> PutResponse {
-        let reply = try await process(.perform(.put(Tree.Put(request))))
-        return try PutResponse(reply.outcome, header: link.header(at: reply.revision))
+    func put(_ request: PutRequest) throws -> CallPlan {
+        try plan(.perform(.put(Tree.Put(request)))) { try $0.response(to: $1) }
     }
 
-    func delete(_ request: DeleteRangeRequest) async throws -> DeleteRangeResponse {
-        let reply = try await process(.perform(.delete(Tree.Delete(request))))
-        return try DeleteRangeResponse(reply.outcome, header: link.header(at: reply.revision))
+    func delete(_ request: DeleteRangeRequest) throws -> CallPlan {
+        try plan(.perform(.delete(Tree.Delete(request)))) { try $0.response(to: $1) }
     }
 
-    func transact(_ request: TxnRequest) async throws -> TxnResponse {
+    func transact(_ request: TxnRequest) throws -> CallPlan {
         let operation = try request.checkedOperation(within: limits)
-        let ranges: [RangeRequest] = (request.success + request.failure).compactMap {
-            if case .requestRange(let range)? = $0.request { range } else { nil }
+        func isRange(_ entry: RequestOp) -> Bool { if case .requestRange? = entry.request { true } else { false } }
+        guard request.success.allSatisfy(isRange), request.failure.allSatisfy(isRange) else {
+            return try plan(.perform(operation)) { try $0.response(to: $1) }
         }
-        guard ranges.count == request.success.count + request.failure.count else {
-            return try response(to: await process(.perform(operation)))
-        }
-        let mayBeStale = !ranges.isEmpty && ranges.allSatisfy(\.serializable)
+        return .task { try await read(request, as: operation) }
+    }
+
+    private func read(_ request: TxnRequest, as operation: Tree.Operation) async throws -> ByteBuffer {
+        let ranges = request.success + request.failure
+        let mayBeStale = !ranges.isEmpty && ranges.allSatisfy(\.requestRange.serializable)
         do {
             return try response(to: await link.ask(.perform(operation), mayBeStale: mayBeStale).answer)
         } catch let refusal as Tree.Refusal where refusal.reason == .tooLarge {
@@ -30,25 +32,28 @@ extension Call {
         }
     }
 
-    private func response(to reply: Tree.Reply) throws -> TxnResponse {
-        try TxnResponse(reply.outcome, header: link.header(at: reply.revision))
+    func response(to reply: Tree.Reply) throws -> ByteBuffer {
+        var writer = AnswerWriter()
+        try writer.write(reply.outcome, header: link.header(at: reply.revision))
+        return writer.bytes
     }
 
     /// Decides the compares first, and then reads each range at that revision.
-    private func readInPages(_ request: TxnRequest, mayBeStale: Bool) async throws -> TxnResponse {
-        let compares = Tree.Query.perform(
-            .transaction(try Tree.Transaction(request, room: limits.operations, skipsRanges: true)))
-        var response = try response(to: await link.ask(compares, mayBeStale: mayBeStale).answer)
-        for (position, operation) in (response.succeeded ? request.success : request.failure).enumerated() {
-            var pinned = operation.requestRange
-            if pinned.revision == 0 { pinned.revision = response.header.revision }
-            let bytes = try await range(pinned)
-            try memory.add(bytes.count)
-            var answer = try RangeResponse(serializedBytes: bytes)
-            answer.header = response.responses[position].responseRange.header
-            response.responses[position].responseRange = answer
+    private func readInPages(_ request: TxnRequest, mayBeStale: Bool) async throws -> ByteBuffer {
+        let compares = try Tree.Transaction(request, room: limits.operations, skipsRanges: true)
+        let reply = try await link.ask(.perform(.transaction(compares)), mayBeStale: mayBeStale).answer
+        guard case .transaction(let succeeded, _) = reply.outcome else { throw Tree.Outcome.unexpected }
+        var writer = AnswerWriter()
+        try writer.write(.transaction(succeeded: succeeded, []), header: link.header(at: reply.revision))
+        for operation in succeeded ? request.success : request.failure {
+            var read = try Tree.Read(operation.requestRange)
+            if read.revision == 0 { read.revision = reply.revision }
+            let range = try await range(
+                read, mayBeStale: operation.requestRange.serializable, header: .inner(reply.revision))
+            try memory.add(range.readableBytes)
+            writer.writeInTransaction(range: range)
         }
-        return response
+        return writer.bytes
     }
 }
 

@@ -20,6 +20,13 @@ struct Call: Sendable {
         return try await link.process(command)
     }
 
+    /// Plans a call that is one command, if the client may write.
+    func plan(_ command: Tree.Command, then finish: @escaping CallPlan.Finish) throws -> CallPlan {
+        guard !command.mayScan else { return .task { try finish(self, await process(command)) } }
+        try caller.require(.write)
+        return .request(StoreRequest(command, to: link), then: finish)
+    }
+
     func compact(_ request: CompactionRequest) async throws -> EmptyResponse {
         let reply = try await process(.compact(request.revision))
         return .with { $0.header = link.header(at: reply.revision) }

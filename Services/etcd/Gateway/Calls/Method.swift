@@ -1,5 +1,6 @@
 import EtcdMessages
 import FlotillaAccess
+import NIOCore
 import SwiftProtobuf
 
 /// One call of etcd's API. It takes and gives protobuf; JSON is converted on the way.
@@ -8,7 +9,7 @@ final class Method: Sendable {
     typealias Send = @Sendable ([Encoded]) async throws -> Void
 
     enum Handler {
-        case unary(@Sendable (Call, Encoded) async throws -> Encoded)
+        case unary(@Sendable (Call, Encoded) throws -> CallPlan)
         case stream(@Sendable (Call, RequestStream, @escaping Send) async throws -> Void)
     }
 
@@ -39,7 +40,9 @@ final class Method: Sendable {
     ) -> Method {
         Method(
             name, paths, Request.self, Response.self, needs: right, mayWait: mayWait,
-            .unary { try await body($0, Request(request: $1)).encoded() })
+            .unary { call, request in
+                .task { ByteBuffer(bytes: try await body(call, Request(request: request)).encoded()) }
+            })
     }
 
     var isStream: Bool { if case .stream = handler { true } else { false } }
@@ -47,12 +50,14 @@ final class Method: Sendable {
     private static let all: [Method] = [
         Method(
             "KV/Range", ["kv/range"], RangeRequest.self, RangeResponse.self,
-            .unary { try await $0.range(RangeRequest(request: $1)) }),
-        unary("KV/Put", "kv/put") { try await $0.put($1) },
-        unary("KV/DeleteRange", "kv/deleterange") { try await $0.delete($1) },
+            .unary { try $0.range(RangeRequest(request: $1)) }),
+        Method("KV/Put", ["kv/put"], PutRequest.self, PutResponse.self, .unary { try $0.put(PutRequest(request: $1)) }),
+        Method(
+            "KV/DeleteRange", ["kv/deleterange"], DeleteRangeRequest.self, DeleteRangeResponse.self,
+            .unary { try $0.delete(DeleteRangeRequest(request: $1)) }),
         Method(
             "KV/Txn", ["kv/txn"], TxnRequest.self, TxnResponse.self,
-            .unary { try await $0.transact(TxnRequest(bounded: $1)).encoded() }),
+            .unary { try $0.transact(TxnRequest(bounded: $1)) }),
         unary("KV/Compact", "kv/compaction") { try await $0.compact($1) },
         Method(
             "Watch/Watch", ["watch"], WatchRequest.self, WatchResponse.self,
@@ -77,7 +82,9 @@ final class Method: Sendable {
         },
         unary("v3electionpb.Election/Proclaim", "election/proclaim") { try await $0.proclaim($1) },
         unary("v3electionpb.Election/Resign", "election/resign") { try await $0.resign($1) },
-        unary("v3electionpb.Election/Leader", "election/leader") { try await $0.leader($1) },
+        Method(
+            "v3electionpb.Election/Leader", ["election/leader"], ClaimRequest.self, LeaderResponse.self,
+            .unary { call, request in .task { try await call.leader(ClaimRequest(request: request)) } }),
         Method(
             "v3electionpb.Election/Observe", ["election/observe"], ClaimRequest.self, LeaderResponse.self,
             .stream { try await $0.observe($1, send: $2) }),

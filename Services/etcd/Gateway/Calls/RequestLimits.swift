@@ -1,3 +1,5 @@
+import NIOCore
+
 /// The limits of a request.
 struct RequestLimits: Sendable {
     static let jsonMessages = 10_000
@@ -5,7 +7,7 @@ struct RequestLimits: Sendable {
     static let jsonValues = 200_000
     static let depth = 32
     /// For each command or query.
-    static let time = Duration.seconds(7)
+    static let time = TimeAmount.seconds(7)
 
     let bytes: Int
     /// For each list of a transaction.

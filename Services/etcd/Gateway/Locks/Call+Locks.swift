@@ -1,6 +1,7 @@
 import EtcdMessages
 import Flotilla
 import Foundation
+import NIOCore
 import SwiftProtobuf
 
 /// The lock and election services.
@@ -12,8 +13,8 @@ extension Call {
     }
 
     func unlock(_ request: UnlockRequest) async throws -> EmptyResponse {
-        let header = try await delete(.with { $0.key = request.key }).header
-        return .with { $0.header = header }
+        let reply = try await process(.perform(.delete(Tree.Delete(Tree.KeyRange(key: request.key, end: Data())))))
+        return .with { $0.header = link.header(at: reply.revision) }
     }
 
     func campaign(_ request: ClaimRequest) async throws -> CampaignResponse {
@@ -47,14 +48,17 @@ extension Call {
         return try await process(.perform(.transaction(transaction)))
     }
 
-    func leader(_ request: ClaimRequest) async throws -> LeaderResponse {
+    func leader(_ request: ClaimRequest) async throws -> ByteBuffer {
         let reply = try await link.ask(ClaimQueue(name: request.name).first(at: 0)).answer
         guard let leader = try reply.outcome.asPage().items.first else { throw EtcdError.nobodyElected }
         return response(naming: leader, at: reply.revision)
     }
 
-    private func response(naming leader: Tree.Item, at revision: Int64) -> LeaderResponse {
-        .with { ($0.header, $0.kv) = (link.header(at: revision), Pair(leader)) }
+    private func response(naming leader: Tree.Item, at revision: Int64) -> ByteBuffer {
+        var writer = AnswerWriter()
+        writer.write(link.header(at: revision))
+        writer.write(leader, as: 2)
+        return writer.bytes
     }
 
     /// Sends each leader and each of its proclamations. After a compaction it goes on with the present leader.
@@ -67,7 +71,8 @@ extension Call {
             let reply = try await persistently { try await link.ask(queue.first(at: revision)).answer }
             let leader = try reply.outcome.asPage().items.first
             if let leader, leader.key != known?.key || leader.revision != known?.revision {
-                try await send([response(naming: leader, at: revision > 0 ? revision : reply.revision).encoded()])
+                try await send([Encoded(buffer: response(naming: leader, at: revision > 0 ? revision : reply.revision))]
+                )
             }
             known = leader.map { ($0.key, $0.revision) }
             return reply

@@ -21,20 +21,48 @@ final class EtcdClient: Sendable {
         throw EtcdError(.permissionDenied, refusal)
     }
 
-    /// Runs a call with one answer. The answer is part of `memory` afterwards.
-    func answer(_ request: Encoded, to head: CallHead, memory: Reservation) async throws -> Encoded {
-        guard case .unary(let handle) = head.method.handler else { throw Tree.Outcome.unexpected }
-        let answer: Encoded
-        if head.method.mayWait {
-            answer = try await WaitingCall(head, of: self).run { [self] in
-                try await handle(begin(head, memory), request)
-            }
-        } else {
-            defer { tenant.meter.note(duration: .now() - head.start) }
-            answer = try await handle(begin(head, memory), request)
+    /// Starts a call with one answer. The answer is part of `memory` afterwards.
+    ///
+    /// - Parameter complete: called exactly once, on any thread, unless this throws.
+    func start(
+        _ request: Encoded, of head: CallHead, memory: Reservation, on executor: LoopExecutor,
+        _ complete: @escaping @Sendable (Result<ByteBuffer, any Error>) -> Void
+    ) throws -> RunningCall {
+        func run(_ work: @escaping @Sendable () async throws -> ByteBuffer) -> RunningCall {
+            .task(
+                Task(executorPreference: executor) {
+                    do { complete(.success(try await work())) } catch { complete(.failure(error)) }
+                })
         }
+        guard case .unary(let plan) = head.method.handler, !head.method.mayWait,
+            let link = tenant.readyLink(needsLeader: head.needsLeader)
+        else { return run { [self] in try await answer(request, to: head, memory: memory) } }
+        try require(head.method.right)
+        let call = Call(caller: self, head: head, link: link, memory: memory)
+        switch try plan(call, request) {
+        case .task(let work): return run { try Self.reserve(await work(), in: memory) }
+        case .request(let request, let finish):
+            request.start { outcome in
+                complete(Result { try Self.reserve(finish(call, call.link.accept(outcome)), in: call.memory) })
+            }
+            return .request(request)
+        }
+    }
+
+    /// Runs such a call in the present task.
+    func answer(_ request: Encoded, to head: CallHead, memory: Reservation) async throws -> ByteBuffer {
+        guard case .unary(let plan) = head.method.handler else { throw Tree.Outcome.unexpected }
+        let work: @Sendable () async throws -> ByteBuffer = { [self] in
+            let call = try await begin(head, memory)
+            return try await plan(call, request).run(call)
+        }
+        return try Self.reserve(await head.method.mayWait ? WaitingCall(head, of: self).run(work) : work(), in: memory)
+    }
+
+    private static func reserve(_ answer: ByteBuffer, in memory: Reservation) throws -> ByteBuffer {
+        guard answer.readableBytes > Reservation.callBytes else { return answer }
         // A write has taken effect by now, so the error must not say that it was refused.
-        do { try memory.add(max(0, answer.count - Reservation.callBytes)) } catch { throw EtcdError.timedOut }
+        do { try memory.add(answer.readableBytes - Reservation.callBytes) } catch { throw EtcdError.timedOut }
         return answer
     }
 

@@ -26,6 +26,13 @@ final class Reservation: Sendable {
         throw EtcdError.tooManyRequests
     }
 
+    /// - Throws: `tooManyRequests` if an answer of this length does not fit.
+    func checkRoom(for count: Int) throws {
+        guard count > Self.callBytes else { return }
+        try add(count)
+        remove(count)
+    }
+
     func remove(_ count: Int) {
         bytes.subtract(count, ordering: .relaxed)
         meter.bufferBytes.subtract(count, ordering: .relaxed)

@@ -1,9 +1,13 @@
 import EtcdMessages
 import Flotilla
+import NIOCore
 import Synchronization
 
 /// One cluster, and the newest state that this gateway has shown of it. A restored cluster gets a new link.
 final class StoreLink: Sendable {
+    /// A reply of the tree, and the state that it is from. The values of a page share the memory of all of it.
+    typealias Answer = (answer: Tree.Reply, source: RawResult)
+
     private struct Seen {
         var index = LogIndex.zero
         var term = Term.zero
@@ -14,7 +18,7 @@ final class StoreLink: Sendable {
     let members: MemberList
     let alarm = SpaceAlarm()
     let events = EventCache()
-    /// Long answers are collected one after the other. Side by side they would fill the buffer before any is whole.
+    /// In a busy store, long answers are collected one after the other. Side by side they would fill the buffer before any is whole.
     /// These turns pass on after a second, so a slow client can't keep them.
     let longRanges: AsyncSemaphore
     let longRevisions: AsyncSemaphore
@@ -22,8 +26,7 @@ final class StoreLink: Sendable {
     private let scans: AsyncSemaphore
     /// Scans that need no leader must not wait behind those that wait for one.
     private let staleScans: AsyncSemaphore
-    /// More commands at a time would gain no speed, and renewals of leases would wait behind them.
-    private let commands: AsyncSemaphore
+    let commands: CommandWindow
     private let clusterID: UInt64
     let memberID: UInt64
     private let seen = Mutex(Seen())
@@ -36,7 +39,7 @@ final class StoreLink: Sendable {
             AsyncSemaphore(2, longest: .seconds(1), on: loop), AsyncSemaphore(1, longest: .seconds(1), on: loop)
         )
         (scans, staleScans, commands) = (
-            AsyncSemaphore(8, on: loop), AsyncSemaphore(8, on: loop), AsyncSemaphore(256, on: loop)
+            AsyncSemaphore(8, on: loop), AsyncSemaphore(8, on: loop), CommandWindow(on: loop)
         )
     }
 
@@ -55,46 +58,64 @@ final class StoreLink: Sendable {
 
     /// - Throws: also the tree's refusal.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
-        let semaphore: AsyncSemaphore? =
-            if case .keepAlive = command { nil } else { command.mayScan ? scans : commands }
-        do {
-            let result = try await semaphore.take(within: RequestLimits.time) { try await tree.process(command) }
-            try accept(result.reply, result.index, result.term)
-            return result.reply
-        } catch let error as FlotillaError where error.code == .noRoom {
-            alarm.noteRefusalOfNodes()
-            throw error
-        }
+        try accept(
+            await (command.mayScan ? scans : nil).take(within: RequestLimits.time) {
+                await StoreRequest(command, to: self).outcome()
+            })
     }
 
     /// - Parameter mayBeStale: whether any member may answer that has all that this gateway has shown.
     /// - Throws: also the tree's refusal.
     func ask(
-        _ query: Tree.Query, mayBeStale: Bool = false, timeout: Duration? = nil
-    ) async throws -> QueryResult<Tree.Reply> {
-        let (mayScan, time) = (query.mayScan, timeout ?? RequestLimits.time)
-        let local =
-            mayBeStale ? try await (mayScan ? staleScans : nil).take(within: time) { await askAnyMember(query) } : nil
-        let result =
-            if let local { local } else {
-                try await (mayScan ? scans : nil).take(within: time) { try await tree.ask(query, timeout: timeout) }
-            }
-        try accept(result.answer, result.index, result.term)
-        return result
+        _ query: Tree.Query, mayBeStale: Bool = false, timeout: TimeAmount = RequestLimits.time
+    ) async throws -> Answer {
+        let mayScan = query.mayScan
+        if mayBeStale,
+            let local = try await (mayScan ? staleScans : nil).take(within: timeout, { await askAnyMember(query) })
+        {
+            try accept(local.answer, local.source.index, local.source.term)
+            return local
+        }
+        let result = try await (mayScan ? scans : nil).take(within: timeout) {
+            try await StoreRequest(query, to: self, timeout: timeout).outcome().get()
+        }
+        return (try accept(.success(result)), result)
+    }
+
+    /// Reads at a revision that this gateway has seen. The past is the same everywhere, so the leader need not confirm that it leads.
+    func readPast(_ read: Tree.Read) async throws -> Tree.Reply {
+        let entry = AppliedEntry(index: seen.withLock { $0.index })
+        return try accept(
+            await scans.take(within: Duration(RequestLimits.time)) {
+                await StoreRequest(.page(read), to: self, .leader, after: entry).outcome()
+            })
     }
 
     /// - Returns: `nil` if the member is behind or silent. The leader is asked then.
-    private func askAnyMember(_ query: Tree.Query) async -> QueryResult<Tree.Reply>? {
+    private func askAnyMember(_ query: Tree.Query) async -> Answer? {
         let seen = seen.withLock { $0 }
         do {
-            let result = try await tree.ask(
-                query, consistency: .local, after: AppliedEntry(index: seen.index), timeout: .milliseconds(800))
-            return result.answer.revision >= seen.revision ? result : nil
+            let result = try await StoreRequest(
+                query, to: self, .local, after: AppliedEntry(index: seen.index), timeout: .milliseconds(800)
+            ).outcome().get()
+            let reply = try Tree.Reply(sharing: result.reply)
+            return reply.revision >= seen.revision ? (reply, result) : nil
         } catch {
             if (error as? FlotillaError)?.code == .timeout { tree.avoidLaggingMember() }
             // An error that lasts comes again from the leader.
             return nil
         }
+    }
+
+    /// Reads what has come of a request, and notes the state that it shows.
+    ///
+    /// - Throws: also the tree's refusal.
+    func accept(_ outcome: Result<RawResult, any Error>) throws -> Tree.Reply {
+        if case .failure(let error as FlotillaError) = outcome, error.code == .noRoom { alarm.noteRefusalOfNodes() }
+        let result = try outcome.get()
+        let reply = try Tree.Reply(sharing: result.reply)
+        try accept(reply, result.index, result.term)
+        return reply
     }
 
     private func accept(_ reply: Tree.Reply, _ index: LogIndex, _ term: Term) throws {
@@ -111,8 +132,8 @@ final class StoreLink: Sendable {
 
 extension AsyncSemaphore? {
     /// Without turns, the work runs at once.
-    fileprivate func take<Value>(within time: Duration, _ work: () async throws -> Value) async throws -> Value {
+    fileprivate func take<Value>(within time: TimeAmount, _ work: () async throws -> Value) async throws -> Value {
         guard let semaphore = self else { return try await work() }
-        return try await semaphore.take(within: time, work)
+        return try await semaphore.take(within: Duration(time), work)
     }
 }

@@ -30,11 +30,18 @@ final class StoreMeter: Sendable {
         self.bufferLimit = min(bufferLimit, memory.bufferLimit)
     }
 
-    func noteEnd(with error: EtcdError?) { counts.withLock { $0.calls[error?.code.rawValue ?? 0] += 1 } }
+    /// Whether long answers can be collected side by side.
+    var isNearlyEmpty: Bool { bufferBytes.load(ordering: .relaxed) < min(bufferLimit / 16, 16 << 20) }
 
-    func note(duration: TimeAmount) {
-        let seconds = Double(duration.nanoseconds) / 1e9
+    /// - Parameter head: `nil` for a request that has named no call.
+    func noteEnd(of head: CallHead?, with error: EtcdError?) {
+        let code = error.map { head?.counted($0) ?? $0 }?.code.rawValue ?? 0
+        let seconds = head.flatMap {
+            $0.method.mayWait ? nil : Double((NIODeadline.now() - $0.start).nanoseconds) / 1e9
+        }
         counts.withLock { counts in
+            counts.calls[code] += 1
+            guard let seconds else { return }
             counts.durations[Self.bounds.firstIndex { seconds <= $0 } ?? Self.bounds.count] += 1
             counts.seconds += seconds
         }

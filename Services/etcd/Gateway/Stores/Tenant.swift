@@ -31,7 +31,7 @@ final class Tenant: Sendable {
         _ memory: GatewayMemory, _ logger: Logger
     ) throws {
         var configuration = ClientConfiguration()
-        (configuration.timeout, configuration.eventLoopGroup) = (RequestLimits.time, loop)
+        (configuration.timeout, configuration.eventLoopGroup) = (Duration(RequestLimits.time), loop)
         (configuration.home, configuration.certsDirectory) = (settings.home, settings.certsDirectory)
         configuration.logger = logger
         configuration.logger[metadataKey: "cluster"] = "\(name)"
@@ -53,8 +53,13 @@ final class Tenant: Sendable {
 
     // MARK: The cluster
 
+    /// `nil` if a call would have to wait for the cluster, or for a probe of its leader.
+    func readyLink(needsLeader: Bool) -> StoreLink? {
+        state.withLock { !needsLeader || $0.leader.hasLeader(at: .now()) == true ? $0.link : nil }
+    }
+
     /// Calls wait here only until the cluster has answered for the first time.
-    func link(within time: Duration = RequestLimits.time) async throws -> StoreLink {
+    func link(within time: Duration = Duration(RequestLimits.time)) async throws -> StoreLink {
         let pause = Duration.milliseconds(20)
         var left = time
         while left > .zero {

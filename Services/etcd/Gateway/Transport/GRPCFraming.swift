@@ -24,20 +24,31 @@ extension ByteBuffer {
     }
 }
 
-extension HPACKHeaders {
-    static let grpcHead: Self = [":status": "200", "content-type": "application/grpc"]
-    private static let grpcSuccess: Self = ["grpc-status": "0"]
+/// The header blocks of answers.
+extension ByteBuffer {
+    static let grpcHead = Self(headers: [":status": "200", "content-type": "application/grpc"])
+    private static let grpcSuccess = Self(headers: ["grpc-status": "0"])
 
-    static func grpcTrailers(for error: EtcdError?) -> Self {
-        guard let error else { return grpcSuccess }
-        let text = error.message.utf8.map { byte in
+    init(headers: KeyValuePairs<String, String>) {
+        self.init()
+        for (name, value) in headers { writeHeader(name, value) }
+    }
+
+    /// - Parameter withHead: for a call without a message.
+    static func grpcTrailers(for error: EtcdError?, withHead: Bool) -> Self {
+        if error == nil, !withHead { return grpcSuccess }
+        var block = withHead ? grpcHead : ByteBuffer()
+        block.writeHeader("grpc-status", "\(error?.code.rawValue ?? 0)")
+        guard let error else { return block }
+        // Many clients take no more than 8 KiB of headers.
+        let text = error.message.utf8.prefix(2_000).map { byte in
             let isPlain = (0x20...0x7e).contains(byte) && byte != UInt8(ascii: "%")
             return isPlain
                 ? String(Unicode.Scalar(byte)) : (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
         }
-        var trailers: Self = ["grpc-status": "\(error.code.rawValue)", "grpc-message": text.joined()]
-        if error.code == .unimplemented { trailers.add(name: "grpc-accept-encoding", value: "identity") }
-        return trailers
+        block.writeHeader("grpc-message", text.joined())
+        if error.code == .unimplemented { block.writeHeader("grpc-accept-encoding", "identity") }
+        return block
     }
 }
 

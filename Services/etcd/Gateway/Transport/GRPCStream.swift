@@ -1,27 +1,45 @@
+import Flotilla
 import NIOCore
 
 /// One call on an HTTP/2 connection, until all of its answer is sent.
 final class GRPCStream {
+    let id: StreamID
     let head: CallHead
     let memory: Reservation
     /// Set for a streaming call.
     let requests: RequestStream?
+    var running: RunningCall?
     var bytesSinceWindowUpdate = 0
-    var task: Task<Void, Never>?
-    var hasSentHeaders = false
-    var isAnswered = false
+    /// Whether the client has closed its side.
+    var isReceived = false
+    /// What the client has added to the stream's window, less what was sent.
+    var credit = 0
+    var isQueued = false
+    private(set) var isAnswered = false
     private var request: Encoded?
-    private var partial = ByteBuffer()
+    private var partial: ByteBuffer?
+    private var hasSentHeaders = false
+    private var unsent: ByteBuffer?
+    /// How much of the prefix must still be sent before `unsent`.
+    private var prefixBytes = 0
+    private var sent: Signal?
+    private var trailers: ByteBuffer?
 
-    init(_ head: CallHead, memory: Reservation) {
-        (self.head, self.memory) = (head, memory)
+    init(_ id: StreamID, _ head: CallHead, memory: Reservation) {
+        (self.id, self.head, self.memory) = (id, head, memory)
         requests = head.method.isStream ? RequestStream(memory: memory) : nil
     }
 
+    // MARK: Requests
+
     func receive(_ bytes: ByteBuffer, within limits: RequestLimits) throws {
         try memory.add(bytes.readableBytes)
-        partial.writeImmutableBuffer(bytes)
-        while let message = try partial.readGRPCMessage(within: limits) {
+        var rest = bytes
+        if var earlier = partial.take() {
+            earlier.writeImmutableBuffer(bytes)
+            rest = earlier
+        }
+        while let message = try rest.readGRPCMessage(within: limits) {
             if let requests {
                 memory.remove(ByteBuffer.grpcPrefixBytes + message.count)
                 try requests.append(message)
@@ -29,14 +47,72 @@ final class GRPCStream {
                 throw EtcdError(.invalidArgument, "\(head.method.name) takes only one request")
             }
         }
-        if partial.readableBytes == 0 { partial = ByteBuffer() } else { partial.discardReadBytes() }
+        guard rest.readableBytes > 0 else { return }
+        // A slice of the frame would keep the connection's whole buffer in memory.
+        partial = rest.readableBytes <= bytes.readableBytes ? ByteBuffer(buffer: rest) : rest
     }
 
     /// - Returns: the request, unless this is a streaming call.
     func receiveEnd() throws -> Encoded? {
-        guard partial.readableBytes == 0 else { throw EtcdError(.invalidArgument, "the request is cut off") }
+        guard partial == nil else { throw EtcdError(.invalidArgument, "the request is cut off") }
         guard requests != nil || request != nil else { throw EtcdError.noRequest }
         requests?.finish()
         return request.take()
+    }
+
+    // MARK: Answers
+
+    var hasUnsent: Bool { unsent != nil || trailers != nil }
+
+    /// Takes the only answer of a call.
+    func add(_ message: ByteBuffer) { (unsent, prefixBytes) = (message, ByteBuffer.grpcPrefixBytes) }
+
+    /// Takes answers of a streaming call. The next may follow when the signal is raised.
+    func add(_ messages: [Encoded], sent: Signal) { (unsent, self.sent) = (ByteBuffer(grpcMessages: messages), sent) }
+
+    func end(with error: EtcdError?) {
+        (isAnswered, running) = (true, nil)
+        trailers = .grpcTrailers(for: error, withHead: !hasSentHeaders && unsent == nil)
+    }
+
+    /// - Returns: the bytes that count towards the windows.
+    func writeMessages(atMost room: Int, to writer: inout HTTP2Writer) -> Int {
+        guard var rest = unsent.take() else { return 0 }
+        if !exchange(&hasSentHeaders, with: true) { writer.headers(.grpcHead, on: id, isLast: false) }
+        let total = min(room, prefixBytes + rest.readableBytes)
+        var left = total
+        while left > 0 {
+            // The reservation of a streaming call shrinks with its signal, so its answers must be copied.
+            if left >= HTTP2Limits.frameBytes, prefixBytes == 0, sent == nil {
+                writer.share(left / HTTP2Limits.frameBytes, of: &rest, on: id, owner: memory)
+                left %= HTTP2Limits.frameBytes
+            } else {
+                let length = min(left, HTTP2Limits.frameBytes)
+                writer.data(on: id, length: length) { copy(length, from: &rest, to: &$0) }
+                left -= length
+            }
+        }
+        credit -= total
+        if prefixBytes + rest.readableBytes > 0 { unsent = rest } else { sent.take()?.raise() }
+        return total
+    }
+
+    private func copy(_ length: Int, from rest: inout ByteBuffer, to frame: inout ByteBuffer) {
+        let ofPrefix = min(length, prefixBytes)
+        // The prefix is the message's length in five bytes, since its flag is 0.
+        withUnsafeBytes(of: UInt64(rest.readableBytes).bigEndian) {
+            frame.writeRaw(UnsafeRawBufferPointer(rebasing: $0.suffix(prefixBytes).prefix(ofPrefix)))
+        }
+        prefixBytes -= ofPrefix
+        rest.withUnsafeReadableBytes { frame.writeRaw(UnsafeRawBufferPointer(rebasing: $0.prefix(length - ofPrefix))) }
+        rest.moveReaderIndex(forwardBy: length - ofPrefix)
+    }
+
+    /// - Returns: whether the stream has ended.
+    func writeEnd(to writer: inout HTTP2Writer) -> Bool {
+        guard unsent == nil, let block = trailers.take() else { return false }
+        // A reset may tell a client to send no more (RFC 9113, section 8.1). But curl 7 would drop the answer then.
+        writer.headers(block, on: id, isLast: true)
+        return true
     }
 }

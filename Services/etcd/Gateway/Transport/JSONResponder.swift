@@ -54,7 +54,7 @@ struct JSONResponder: Sendable {
         } catch {
             // The parser's errors about a body are the client's fault, and end its connection.
             let error = Task.isCancelled || error is HTTPParserError || error is IOError ? .canceled : EtcdError(error)
-            caller.tenant.meter.noteEnd(with: head?.counted(error) ?? error)
+            caller.tenant.meter.noteEnd(of: head, with: error)
             return .text(error.json, type: Self.json, status: error.status)
         }
     }
@@ -94,8 +94,10 @@ struct JSONResponder: Sendable {
         }
         guard requests.count == 1 else { throw EtcdError(.invalidArgument, "\(method.name) takes only one request") }
         let text = try method.json(
-            of: await head.withDeadline { try await caller.answer(requests[0], to: head, memory: memory) })
-        caller.tenant.meter.noteEnd(with: nil)
+            of: await head.withDeadline {
+                Encoded(buffer: try await caller.answer(requests[0], to: head, memory: memory))
+            })
+        caller.tenant.meter.noteEnd(of: head, with: nil)
         return response(length: text.count) { writer in
             // In pieces, so that the reservation lasts until the client has read most of it.
             for start in stride(from: 0, to: text.count, by: 64 << 10) {
@@ -141,7 +143,7 @@ struct JSONResponder: Sendable {
                 })
             sent.raise()
         }
-        caller.tenant.meter.noteEnd(with: await failure.map(head.counted))
+        caller.tenant.meter.noteEnd(of: head, with: await failure)
         if let error = await failure { try await writer.write(ByteBuffer(string: error.jsonInStream)) }
     }
 }

@@ -1,7 +1,5 @@
-import EtcdMessages
 import Flotilla
-import Foundation
-import SwiftProtobuf
+import NIOCore
 import Synchronization
 
 /// The latest events of a store, so that each is encoded once for all its watches.
@@ -16,18 +14,14 @@ final class EventCache: Sendable {
     private let state = Mutex<(events: [Key: Encoded], bytes: Int)>(([:], 0))
 
     /// A `WatchResponse` that has nothing but this event.
-    func encode(_ change: Tree.Change, withPrevious: Bool) throws -> Encoded {
+    func encode(_ change: Tree.Change, withPrevious: Bool) -> Encoded {
         // A key that one transaction deletes and puts again counts as new.
         let previous = withPrevious && change.new?.createRevision != change.revision ? change.beforeRevision : nil
         let key = Key(revision: change.revision, place: change.position.place, hasPrevious: previous != nil)
         if let known = state.withLock({ $0.events[key] }) { return known }
-        var event = WatchEvent()
-        event.type = change.new == nil ? .delete : .put
-        event.kv =
-            change.new.map { Pair($0) }
-            ?? .with { ($0.key, $0.modRevision) = (Data(change.key.bytes), change.revision) }
-        if let previous { event.prevKv = Pair(previous) }
-        let encoded = try WatchResponse.with { $0.events = [event] }.encoded()
+        var writer = AnswerWriter()
+        writer.write(change, previous: previous)
+        let encoded = Encoded(buffer: writer.bytes)
         state.withLock { state in
             if state.bytes > Self.byteLimit { state = ([:], 0) }
             state.events[key] = encoded

@@ -27,7 +27,7 @@ struct WatchMessageBuilder {
     mutating func add(_ page: Tree.ChangePage, cache: EventCache, header: (Int64) -> ResponseHeader) throws -> [Encoded]
     {
         for change in page.changes where change.cause == .put ? wantsPuts : wantsDeletes {
-            let event = try cache.encode(change, withPrevious: change.revision > previousAfter)
+            let event = cache.encode(change, withPrevious: change.revision > previousAfter)
             waiting.append((change.revision, event))
             waitingBytes += event.count
         }

@@ -1,0 +1,37 @@
+/// Ends an HTTP/2 connection without losing a call (RFC 9113, section 6.8).
+///
+/// The first GOAWAY asks the client to start no more calls. The answer to a ping shows that all which it has started have arrived,
+/// and the second GOAWAY names the last of them. When they have ended, another ping shows that the client has read their answers.
+struct GracefulStop {
+    private enum Phase { case serving, announced, draining, confirming, over }
+
+    private var phase = Phase.serving
+
+    var takesCalls: Bool { phase == .serving || phase == .announced }
+    var isOver: Bool { phase == .over }
+
+    mutating func begin(_ writer: inout HTTP2Writer) {
+        writer.goAway(after: StreamID(HTTP2Limits.highest))
+        writer.ping()
+        phase = .announced
+    }
+
+    mutating func receivePong(lastStream: StreamID, _ writer: inout HTTP2Writer) {
+        if phase == .confirming { phase = .over }
+        guard phase == .announced else { return }
+        writer.goAway(after: lastStream)
+        phase = .draining
+    }
+
+    mutating func noteNoCalls(_ writer: inout HTTP2Writer) {
+        guard phase == .draining else { return }
+        writer.ping()
+        phase = .confirming
+    }
+
+    /// Ends a connection without calls. Some clients read nothing while they are idle, so they answer no ping.
+    mutating func endIdle(lastStream: StreamID, _ writer: inout HTTP2Writer) {
+        if phase == .announced { writer.goAway(after: lastStream) }
+        phase = .over
+    }
+}

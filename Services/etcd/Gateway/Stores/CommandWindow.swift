@@ -1,0 +1,47 @@
+import DequeModule
+import Flotilla
+import NIOCore
+
+/// Sends a limited number of a store's commands at a time, in order. More would gain no speed, and renewals of leases would wait
+/// behind them.
+///
+/// Unchecked, because its state is used only on the event loop.
+final class CommandWindow: @unchecked Sendable {
+    private let loop: any EventLoop
+    /// A command takes one to four places, by its length.
+    private var room = 1_024
+    private var waiting = Deque<(request: StoreRequest, complete: StoreRequest.Complete, deadline: NIODeadline)>()
+    private var isSending = false
+
+    /// - Parameter loop: that of the store's client.
+    init(on loop: any EventLoop) { self.loop = loop }
+
+    func add(_ request: StoreRequest, _ complete: @escaping StoreRequest.Complete) {
+        guard loop.inEventLoop else { return loop.execute { self.add(request, complete) } }
+        if room > 0, waiting.isEmpty { return send(request, complete) }
+        waiting.append((request, complete, .now() + RequestLimits.time))
+    }
+
+    private func send(_ request: StoreRequest, _ complete: @escaping StoreRequest.Complete) {
+        let places = min(4, 1 + request.byteCount >> 12)
+        room -= places
+        request.send { [self] result in
+            room += places
+            complete(result)
+            sendWaiting()
+        }
+    }
+
+    private func sendWaiting() {
+        // A client that has shut down completes each request at once, which must not deepen the stack.
+        guard !exchange(&isSending, with: true) else { return }
+        defer { isSending = false }
+        while room > 0, let (request, complete, deadline) = waiting.popFirst() {
+            if request.isCancelled || deadline < .now() {
+                complete(.failure(request.isCancelled ? EtcdError.canceled : .timedOut))
+            } else {
+                send(request, complete)
+            }
+        }
+    }
+}
