@@ -4,7 +4,7 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .PHONY: help build test test-debug lint format demo cluster shop bench bench-peers bench-check bench-codecs bench-create bench-neighbours bench-states bench-trees \
 	benchmarks simulate simulate-coverage models mutants chaos soak page-test compose-test programs package install clean \
-	check api-check docs fleet etcd-clients etcd-fuzz etcd-messages test-sources test-build test-units test-clocked test-end-to-end \
+	check api-check docs fleet pieces etcd-clients etcd-fuzz etcd-messages test-sources test-build test-units test-clocked test-end-to-end \
 	test-deployment test-soak test-etcd test-fleet test-worlds test-pieces test-outside
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
@@ -118,7 +118,9 @@ test-worlds:
 	nice -n 19 .build/tested/release/flotilla-simulate --seeds 1..$(WORLDS)
 
 test-pieces:
-	nice -n 19 $(MAKE) bench-check
+	# Without those of the gateway, whose release build would take a quarter of an hour.
+	nice -n 19 $(MAKE) pieces
+	nice -n 19 Benchmarks/scripts/bench-check
 
 test-outside:
 	FLOTILLA_BIN=.build/tested/release nice -n 19 Tests/scripts/outside-test
@@ -168,12 +170,15 @@ bench-peers: build ## the same load on etcd or Ra and on Flotilla in turns, and 
 	ops/need-packages python3 $(PEERS)
 	Benchmarks/scripts/bench-peers $(FLAGS)
 
-bench-check: ## fails when a piece on a command's way takes more instructions, allocations or cache misses than the thresholds say
+pieces: # the program that bench-check counts
 	ops/need-packages $(LIBRARIES) python3 valgrind
 	# With the versions of the other builds.
 	if [ -f Package.resolved ]; then cp Package.resolved Benchmarks; fi
 	swift build -c release $(PIECES) --product pieces
-	Benchmarks/scripts/bench-check $(FLAGS)
+
+bench-check: build pieces ## fails when a piece on a command's way, or a call of the gateway, costs more than its threshold
+	ops/need-packages binutils
+	Benchmarks/scripts/bench-check --gateway $(FLAGS)
 
 bench-codecs: ## measures a machine with Codable beside the same one with codecs by hand (FLAGS="1000 5": in flight, seconds)
 	ops/need-packages $(LIBRARIES)

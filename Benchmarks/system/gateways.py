@@ -5,13 +5,14 @@ import functools
 import importlib
 import os
 import re
+import signal
 import statistics
 import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from http.client import HTTPException
-from pathlib import Path
 
+from distance import Distance
 from grpc_client import Connection, encode
 from hosts import EtcdHosts, FlotillaHosts, Group, Program, free_address, until
 from json_client import Client, Refused, b64, revision
@@ -19,7 +20,11 @@ from json_client import Client, Refused, b64, revision
 # These have no type annotations.
 etcd, processes = importlib.import_module("etcd"), importlib.import_module("processes")
 VALUE = b"x" * 256
+OBJECT = b"x" * 2_000
 Figures = dict[str, float]
+Fields = dict[int, int | bytes]
+PUT: Fields = {1: b"key", 2: VALUE}
+PAGE: Fields = {1: b"key/", 2: b"key0", 3: 500}
 
 
 def memory(programs: Iterable[Program]) -> float:
@@ -27,37 +32,74 @@ def memory(programs: Iterable[Program]) -> float:
 
 
 def cpu(programs: Iterable[Program]) -> float:
-    threads = [path for each in programs for path in Path(f"/proc/{each.process.pid}/task").glob("*/schedstat")]
-    return sum(int(path.read_text().split()[0]) for path in threads) / 1e9
+    """Reads the clocks that Linux's clock_getcpuclockid gives. They include threads that have ended."""
+    return sum(time.clock_gettime(~each.process.pid << 3 | 2) for each in programs)
 
 
-def calls(method: str, in_flight: int, group: Group) -> Figures:
-    driver, client = etcd.Etcd(), group.client()
+def load(group: Group, method: str, fields: Fields, in_flight: int, answer_bytes: int = 0) -> Figures:
+    """One request again and again for three seconds. Each must make a revision, or get an answer of that length."""
+    driver, client, message = etcd.Etcd(), group.client(), encode(fields)
     driver.leader = group.urls[group.leader()]
-    client.put("key", VALUE.decode())
-    message = encode({1: b"key", 2: VALUE} if method == "Put" else {1: b"key"})
-    count = int(driver.load(method, message, in_flight, 1_000 + 200 * in_flight)["throughput"] * 3)
+    count = max(100, 20 * in_flight)
+    for seconds in (1, 3):
+        count = max(in_flight, int(driver.load(method, message, in_flight, count)["throughput"] * seconds))
     first, used = revision(client.get("key")), cpu(group.programs)
     report = driver.load(method, message, in_flight, count)
     used = cpu(group.programs) - used
-    assert revision(client.get("key")) == first + count if method == "Put" else report["bytes"] > count * len(VALUE)
+    assert report["bytes"] > count * answer_bytes if answer_bytes else revision(client.get("key")) == first + count
     return {"a second": report["throughput"], "p50 ms": report["latency_ms"]["p50"], "cpu µs": used / count * 1e6}
 
 
-def failover(group: Group) -> Figures:
-    """The leader's host is killed three times. A client at another host gives each put 50 ms."""
+def puts(in_flight: int, group: Group) -> Figures:
+    return load(group, "Put", PUT, in_flight)
+
+
+def gets(group: Group) -> Figures:
+    group.client().put("key", VALUE.decode())
+    return load(group, "Range", {1: b"key"}, 64, len(VALUE))
+
+
+def pages(group: Group) -> Figures:
+    """The first 500 of 10,000 objects, as Kubernetes lists them."""
+    fill(group.client(), 10_000, value=OBJECT)
+    return load(group, "Range", PAGE, 4, 500 * len(OBJECT))
+
+
+def updates(group: Group) -> Figures:
+    """Kubernetes' update: compare a revision, and put or else get. One watcher takes each event with the old value.
+
+    h2load repeats one request, so the compare is for any revision above 1."""
+    group.client().put("key")
+    update: Fields = {1: encode({1: 1, 2: 2, 3: b"key", 6: 1}), 2: encode({2: encode({1: b"key", 2: OBJECT})}),
+                      3: encode({1: encode({1: b"key"})})}
+    watcher = watching(group.urls[group.leader()], [{1: b"key", 6: True}])
+    with contextlib.closing(watcher), ThreadPoolExecutor(1) as pool:
+        # The last event has a short old value, so its new one is near the end of its message.
+        seen = pool.submit(any, (b"the end" in message[-100:] for _, message in watcher.messages))
+        figures = load(group, "Txn", update, 64)
+        for value in ("", "the end"):
+            group.client().put("key", value)
+        assert seen.result()
+    return figures
+
+
+def failover(how: signal.Signals, group: Group) -> Figures:
+    """The leader's host is killed or stopped three times. A client at another host gives each put 50 ms."""
     times: list[float] = []
     for number in range(3):
         leader = group.leader()
         client = Client(group.urls[leader - 1], timeout=0.05)
         until("a put", functools.partial(client.put, "key"))
         start = time.monotonic()
-        group.kill(leader)
+        for program in group.hosts[leader]:
+            program.process.send_signal(how)
+            os.waitid(os.P_PID, program.process.pid, os.WEXITED | os.WSTOPPED | os.WNOWAIT)
         while len(times) == number:
             assert time.monotonic() < start + 60, "there is no new leader"
             with contextlib.suppress(OSError, HTTPException, Refused):
                 client.put("key")
                 times.append(time.monotonic() - start)
+        group.kill(leader)
         group.revive(leader)
         group.wait()
         # A member that has just started votes differently.
@@ -65,11 +107,32 @@ def failover(group: Group) -> Figures:
     return {"ms": statistics.median(times) * 1_000}
 
 
-def fill(client: Client, keys: int, rounds: int = 1) -> None:
-    value = b64(VALUE.decode())
+def neighbour(group: Group) -> Figures:
+    """Single puts to a store while another has 1,000 in flight. For etcd the other is a second cluster."""
+    with contextlib.ExitStack() as stack, ThreadPoolExecutor(1) as pool:
+        if isinstance(group, FlotillaHosts):
+            leader, address = group.leader(), free_address()
+            group.hosts[leader][1].kill()
+            group.urls[leader], _ = group.gateway("--home", f"n{leader}", "--cluster=etcd", f"--store=quiet={address}")
+            group.programs.remove(group.hosts[leader][1])
+            quiet = Client(f"http://{address}")
+        else:
+            quiet = stack.enter_context(EtcdHosts(parent=etcd.DATA)).client()
+        quiet.put("key")
+        busy, times = pool.submit(puts, 1_000, group), []
+        while not busy.done():
+            start = time.monotonic()
+            quiet.put("key", VALUE.decode())
+            times.append(time.monotonic() - start)
+            time.sleep(0.01)
+        return {"p99 ms": sorted(times)[len(times) * 99 // 100] * 1_000, "busy a second": busy.result()["a second"]}
+
+
+def fill(client: Client, keys: int, rounds: int = 1, value: bytes = VALUE) -> None:
+    text = b64(value.decode())
     for start in range(0, keys * rounds, 100):
         names = [b64(f"key/{number % keys:06}") for number in range(start, start + 100)]
-        client.call("kv/txn", success=[{"request_put": {"key": name, "value": value}} for name in names])
+        client.call("kv/txn", success=[{"request_put": {"key": name, "value": text}} for name in names])
 
 
 def history(group: Group) -> Figures:
@@ -79,7 +142,7 @@ def history(group: Group) -> Figures:
     return {"MiB": memory(group.hosts[leader])}
 
 
-def watching(url: str, requests: Iterable[dict[int, int | bytes]]) -> Connection:
+def watching(url: str, requests: Iterable[Fields]) -> Connection:
     connection = Connection(url)
     stream = connection.open("Watch/Watch")
     for request in requests:
@@ -149,21 +212,27 @@ def stores(group: Group) -> Figures:
 
 
 ROWS: dict[str, Callable[[Group], Figures]] = {
-    "gateway-put/1": functools.partial(calls, "Put", 1), "gateway-put/64": functools.partial(calls, "Put", 64),
-    "gateway-get/64": functools.partial(calls, "Range", 64), "gateway-failover": failover, "gateway-memory": history,
-    "gateway-fan-out": fan_out, "gateway-idle-watches": idle_watches, "gateway-stores": stores,
+    **{f"gateway-put/{number}": functools.partial(puts, number) for number in (1, 64, 1_000)},
+    "gateway-get/64": gets, "gateway-page/4": pages, "gateway-update/64": updates,
+    **{f"gateway-distant/{number}": functools.partial(puts, number) for number in (1, 1_000)},
+    "gateway-failover": functools.partial(failover, signal.SIGKILL),
+    "gateway-silent-host": functools.partial(failover, signal.SIGSTOP), "gateway-neighbour": neighbour,
+    "gateway-memory": history, "gateway-fan-out": fan_out, "gateway-idle-watches": idle_watches,
+    "gateway-stores": stores,
 }
+
+
+def run(row: str, kind: type[EtcdHosts | FlotillaHosts]) -> Figures:
+    os.makedirs(etcd.DATA, exist_ok=True)
+    with Distance(round_trip=0.03) as far, kind(parent=etcd.DATA, way=far.to if "distant" in row else str) as group:
+        # New nodes fill their first log files. That happens once, and is not what is measured.
+        time.sleep(3)
+        os.sync()
+        figures = ROWS[row](group)
+    etcd.remove_data()
+    return figures
 
 
 def measure(row: str) -> dict[str, Figures]:
     """One pair of runs."""
-    pair = {}
-    for name, kind in (("etcd", EtcdHosts), ("flotilla", FlotillaHosts)):
-        os.makedirs(etcd.DATA, exist_ok=True)
-        with kind(parent=etcd.DATA) as group:
-            # New nodes fill their first log files. That happens once, and is not what is measured.
-            time.sleep(3)
-            os.sync()
-            pair[name] = ROWS[row](group)
-        etcd.remove_data()
-    return pair
+    return {"etcd": run(row, EtcdHosts), "flotilla": run(row, FlotillaHosts)}

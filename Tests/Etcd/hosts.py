@@ -22,6 +22,8 @@ CLIENTS = Path(os.environ.get("KUBERNETES_BIN", ROOT / ".build/clients/bin")).re
 # Linux gives none of these to outgoing connections, so a port stays free while its process restarts.
 PORTS = iter(random.sample(range(10_000, 20_000), 10_000))
 Value = TypeVar("Value")
+# Gives the address at which other members reach the one that listens on an address.
+Way = Callable[[str], str]
 
 
 def free_address() -> str:
@@ -122,15 +124,16 @@ class Group:
 
 
 class EtcdHosts(Group):
-    def __init__(self, count: int = 3, parent: str | None = None) -> None:
+    def __init__(self, count: int = 3, parent: str | None = None, way: Way = str) -> None:
         super().__init__(parent)
-        peers = {f"m{number}": f"http://{free_address()}" for number in range(count)}
+        own = {f"m{number}": free_address() for number in range(count)}
+        peers = {name: f"http://{way(address)}" for name, address in own.items()}
         for name, peer in peers.items():
             url = f"http://{free_address()}"
             self.urls.append(url)
             self.hosts.append([self.start(
                 name, "etcd", "--name", name, "--data-dir", self.folder / name, "--logger=zap", "--log-level=error",
-                "--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", peer,
+                "--listen-client-urls", url, "--advertise-client-urls", url, "--listen-peer-urls", f"http://{own[name]}",
                 "--initial-advertise-peer-urls", peer, "--initial-cluster", ",".join(map("=".join, peers.items())))])
         self.wait()
 
@@ -139,7 +142,8 @@ class FlotillaHosts(Group):
     """Each host has a node and a gateway. With the names of clients, everything needs certificates."""
 
     def __init__(
-        self, count: int = 3, parent: str | None = None, flags: Sequence[str] = (), clients: Sequence[str] = ()
+        self, count: int = 3, parent: str | None = None, flags: Sequence[str] = (), clients: Sequence[str] = (),
+        way: Way = str,
     ) -> None:
         super().__init__(parent)
         self.clients = clients
@@ -149,11 +153,12 @@ class FlotillaHosts(Group):
             run(BIN / "flotilla", "certs", "create", self.folder / "certs", "--node", ",".join(self.nodes),
                 "--client", ",".join(["etcd", *clients]), "--host", "127.0.0.1")
             (self.folder / "access").write_text("client/etcd admin etcd*\n")
+        ways = {name: way(address) for name, address in self.nodes.items()}
         for name, address in self.nodes.items():
             rights = ["--certs-dir", self.folder / "certs/node" / name, "--access-file", self.folder / "access"]
-            peers = [part for other in self.nodes.items() if other[0] != name for part in ("--peer", "=".join(other))]
+            peers = [part for other in ways.items() if other[0] != name for part in ("--peer", "=".join(other))]
             node = self.start(name, BIN / "flotilla-node", "--name", name, "--listen", address, *peers,
-                              "--data-dir", self.folder / name, *(rights if clients else []))
+                              "--advertise", ways[name], "--data-dir", self.folder / name, *(rights if clients else []))
             url, gateway = self.gateway("--home", name, *flags)
             self.urls.append(url)
             self.hosts.append([node, gateway])
