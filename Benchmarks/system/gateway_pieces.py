@@ -1,7 +1,8 @@
-"""Runs calls through a whole gateway under callgrind, one at a time. Its node runs at full speed."""
+"""Runs calls through a whole gateway under callgrind. Its node runs at full speed."""
 
 import contextlib
 import os
+import socket
 from collections.abc import Sequence
 
 import gateways
@@ -9,7 +10,7 @@ from grpc_client import Connection
 from hosts import BIN, FlotillaHosts, free_address, run, until
 
 # How many calls the shorter run of each piece has.
-CALLS = {"gateway-put": 2_000, "gateway-page": 100}
+CALLS = {"gateway-put": 6_400, "gateway-page": 100}
 # valgrind 3.19 writes to the mask that libdispatch passes, which is read-only.
 SHIM = "int pause(void); int sigsuspend(const void *mask) { return pause(); }"
 
@@ -24,10 +25,14 @@ def serve(piece: str, count: int, valgrind: Sequence[str]) -> None:
         gateway = hosts.start("counted", *valgrind, hosts.folder / "gateway", "--listen", address, *hosts.reach(),
                               env=os.environ | {"LD_PRELOAD": str(shim), "SWIFT_DETERMINISTIC_HASHING": "1"})
         until("it serves", lambda: "is served" in gateway.output())
-        method, fields, least = ("Put", gateways.PUT, 1) if piece == "gateway-put" else ("Range", gateways.PAGE, 10**6)
+        # Single puts would take so long that the gateway's timers showed in the count.
+        method, fields, batch, least = ("Put", gateways.PUT, 64, 1) if piece == "gateway-put" else (
+            "Range", gateways.PAGE, 1, 1_000_000)
         with contextlib.closing(Connection(f"http://{address}")) as connection:
-            for _ in range(count):
-                connection.call(f"KV/{method}", fields)
-                assert len(next(connection.messages)[1]) >= least
+            for _ in range(count // batch):
+                connection.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
+                streams = [connection.call(f"KV/{method}", fields) for _ in range(batch)]
+                connection.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 0)
+                assert all(len(next(connection.messages)[1]) >= least for _ in streams)
         gateway.process.terminate()
         assert gateway.process.wait(60) == 0

@@ -64,6 +64,7 @@ class Connection:
         self.socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self.input = self.socket.makefile("rb", 1 << 20)
         self.last_stream = -1
+        self.resets: list[int] = []
         # The last stream and the error of each GOAWAY.
         self.goodbyes: list[tuple[int, ...]] = []
         self.socket.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n")
@@ -110,6 +111,8 @@ class Connection:
                 if not has_settings:
                     has_settings = True
                     yield 0, b""
+            elif kind == RESET:
+                self.resets.append(stream)
             elif kind == GOAWAY:
                 self.goodbyes.append(struct.unpack(">II", payload[:8]))
             elif kind == DATA:

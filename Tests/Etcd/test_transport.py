@@ -39,9 +39,9 @@ class TransportTests(unittest.TestCase):
         self.assertEqual(connection.goodbyes, [])
 
     def test_a_stop_answers_all_calls_also_those_that_cross_its_goodbye(self):
+        listing = self.fill_socket()
         idle = self.enterContext(contextlib.closing(Connection(self.url)))
         self.assertEqual(idle.call("KV/Put", {1: b"a"}), next(idle.messages)[0])
-        listing = self.fill_socket()
         self.connection.open("Watch/Watch")
         self.gateway.process.terminate()
         select.select([idle.socket], [], [], 60)
@@ -69,6 +69,14 @@ class TransportTests(unittest.TestCase):
     def test_a_long_body_is_refused_to_a_client_that_sends_it_all(self):
         for path, status in [("/v3/kv/put", 429), ("/other", 404)]:
             self.assertEqual(self.hosts.client().request("POST", path, " " * 48_000_000, Connection="close")[0], status)
+
+    def test_a_refused_client_is_told_to_stop_sending(self):
+        self.assertEqual(curl(self.url, "KV/Put", {1: bytes(1_700_000)}), (3, "etcdserver: request is too large"))
+        stream = self.connection.open("KV/Put")
+        for part in (framed(bytes(6 << 20))[:100], bytes(100)):
+            self.connection.frame(DATA, stream, part)
+        self.assertEqual(self.connection.call("KV/Put", {1: b"a"}), next(self.connection.messages)[0])
+        self.assertEqual(self.connection.resets, [stream])
 
     def test_a_client_that_pings_and_never_reads_is_disconnected(self):
         with self.assertRaises(ConnectionError):

@@ -18,8 +18,8 @@ struct RequestLimits: Sendable {
         (self.bytes, self.operations) = (bytes ?? 1_536 << 10, operations ?? 128)
     }
 
-    /// Above this length, etcd refuses a request with another error.
-    private var messageBytes: Int { bytes + 512 << 10 }
+    /// Above this length, etcd refuses a request unread, and with another error.
+    var messageBytes: Int { bytes + 512 << 10 }
     var jsonBytes: Int { 2 * messageBytes }
 
     static var tooDeep: EtcdError {

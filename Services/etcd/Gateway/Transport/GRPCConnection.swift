@@ -19,6 +19,7 @@ final class GRPCConnection: ChannelInboundHandler {
     private var streams = GRPCStreams()
     private var stop = GracefulStop()
     private var lastStream: StreamID = 0
+    private var lastStoppedUpload: StreamID = 0
     private var bytesSinceWindowUpdate = 0
     /// What was written since the socket is full.
     private var unreadBytes = 0
@@ -88,6 +89,7 @@ final class GRPCConnection: ChannelInboundHandler {
         case .data(let id, let bytes, let counted, let isLast):
             refill(0, used: &bytesSinceWindowUpdate, adding: counted)
             receive(bytes, counted: counted, isLast: isLast, id)
+            if !isLast { stopUploadIfEnded(id) }
         case .reset(let id): forget(id)
         case .settings(let window, let changesHeaderTable):
             streams.writer.acknowledgeSettings(changingHeaderTable: changesHeaderTable)
@@ -96,6 +98,13 @@ final class GRPCConnection: ChannelInboundHandler {
         case .pong: stop.receivePong(lastStream: lastStream, &streams.writer)
         case .windowUpdate(let id, let bytes): try streams.widen(id, by: bytes)
         }
+    }
+
+    /// Tells a client that has its answer to send no more (RFC 9113, section 8.1). A short request gets no such reset, because curl 7
+    /// would drop the answer.
+    private func stopUploadIfEnded(_ id: StreamID) {
+        guard id <= lastStream, streams.open[id] == nil, exchange(&lastStoppedUpload, with: id) != id else { return }
+        streams.writer.reset(id, .noError)
     }
 
     private func refill(_ id: StreamID, used: inout Int, adding bytes: Int) {
@@ -146,11 +155,11 @@ final class GRPCConnection: ChannelInboundHandler {
             streams.writer.reset(id, .streamClosed)
             return forget(id)
         }
+        if !isLast { refill(id, used: &stream.bytesSinceWindowUpdate, adding: counted) }
         guard !stream.isAnswered else { return }
         do {
             try stream.receive(bytes, within: caller.tenant.settings.limits)
-            guard isLast else { return refill(id, used: &stream.bytesSinceWindowUpdate, adding: counted) }
-            guard let request = try stream.receiveEnd() else { return }
+            guard isLast, let request = try stream.receiveEnd() else { return }
             let connection = NIOLoopBound(self, eventLoop: loop)
             stream.running = try caller.start(request, of: stream.head, memory: stream.memory, on: executor) { result in
                 // If certificates choose the stores, a store's client may be on another event loop.

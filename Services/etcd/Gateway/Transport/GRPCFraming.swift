@@ -13,12 +13,12 @@ extension ByteBuffer {
         }
     }
 
-    /// - Returns: `nil` until a whole message is there. One that is too long is refused by its prefix.
+    /// - Returns: `nil` until a whole message is there. One that is far too long is refused by its prefix.
     mutating func readGRPCMessage(within limits: RequestLimits) throws -> Encoded? {
         guard let (flag, length) = peekMultipleIntegers(as: (UInt8, UInt32).self) else { return nil }
         guard flag == 0 else { throw EtcdError(.unimplemented, "grpc-encoding: messages must not be compressed") }
+        guard readableBytes >= Self.grpcPrefixBytes + Int(length) || length > limits.messageBytes else { return nil }
         try limits.check(byteCount: Int(length))
-        guard readableBytes >= Self.grpcPrefixBytes + Int(length) else { return nil }
         moveReaderIndex(forwardBy: Self.grpcPrefixBytes)
         return readBytes(length: Int(length))
     }

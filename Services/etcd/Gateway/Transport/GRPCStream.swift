@@ -111,7 +111,6 @@ final class GRPCStream {
     /// - Returns: whether the stream has ended.
     func writeEnd(to writer: inout HTTP2Writer) -> Bool {
         guard unsent == nil, let block = trailers.take() else { return false }
-        // A reset may tell a client to send no more (RFC 9113, section 8.1). But curl 7 would drop the answer then.
         writer.headers(block, on: id, isLast: true)
         return true
     }
