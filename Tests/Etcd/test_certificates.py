@@ -5,7 +5,7 @@ import ssl
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from hosts import BIN, FlotillaHosts, run, until
+from hosts import BIN, FlotillaHosts, free_address, run, until
 from json_client import Client, Refused, b64, prefix
 
 CLIENT, AUTHORITY = "extendedKeyUsage=clientAuth", "basicConstraints=critical,CA:TRUE"
@@ -105,6 +105,11 @@ class CertificateTests(unittest.TestCase):
         access.write_text("client/plain write *\nclient/a write *\n")
         url, _ = self.hosts.gateway("--trusted-ca-file", authority / "ca.crt", "--access-file", access)
         self.assertTrue(all(Client(url, each).put("a") for each in (own, self.hosts.certificate("a"))))
+
+    def test_a_gateway_without_a_fixed_store_claims_no_health(self):
+        pages = Client(f"https://{free_address()}", self.hosts.certificate("a"))
+        self.hosts.gateway("--store-by-certificate", "--metrics-listen", pages.address)
+        self.assertEqual([pages.request("GET", page)[0] for page in ("/health", "/livez", "/healthz")], [404, 404, 200])
 
     def test_tls_1_2_works_unless_it_is_turned_off(self):
         url, gateway = self.hosts.gateway("--tls-min-version", "TLS1.3")

@@ -79,6 +79,7 @@ class ProbeTests(unittest.TestCase):
             self.hosts.hosts[0][0].kill()
             self.assertEqual([each.request("GET", "/livez")[0] for each in (self.client, self.pages)], [503, 503])
             self.assertEqual(decode(next(connection.messages)[1]), {1: [2]})
+        self.assertEqual(self.client.request("GET", "/health?exclude=linearizable_read")[0], 503, "room is unknown")
 
     def test_the_stores_of_a_gateway_are_probed_at_once(self):
         pages, stores = Client(f"http://{free_address()}"), [f"--store=s{n}={free_address()}" for n in range(70)]

@@ -82,6 +82,7 @@ extension Call {
                     "the store is still full: delete keys and compact, or raise its size with 'flotilla limits'. NOSPACE then ends by itself"
                 )
             }
+            // The tree sends no event when it has room again.
             try await Task.sleep(for: .milliseconds(100))
         }
         link.alarm.disarm()
@@ -112,6 +113,7 @@ extension Call {
             let response = await health(request)
             try Task.checkCancellation()
             if exchange(&last, with: response) != response { try await send([response.encoded()]) }
+            // Only a query shows that the nodes have fallen silent. A thousand such streams send 200 a second.
             try await Task.sleep(for: .seconds(5))
         }
     }

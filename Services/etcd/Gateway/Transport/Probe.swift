@@ -36,6 +36,7 @@ struct Probe {
 
     /// A check fails if it does so for any of the stores.
     func respond(for tenants: [Tenant]) async -> Response {
+        guard !tenants.isEmpty else { return .text("no store has a port of its own; use /readyz\n", status: .notFound) }
         let failures = await withTaskGroup(of: [Check: String].self) { group in
             for tenant in tenants { group.addTask { await self.failures(of: tenant) } }
             return await group.reduce(into: [Check: String]()) { $0.merge($1) { first, _ in first } }
@@ -59,7 +60,8 @@ struct Probe {
         if let (status, link) = await tenant.recentStatus() {
             if link.alarm.isOn(treeIsFull: status.isFull) { failures[.space] = "ALARM NOSPACE" }
         } else {
-            failures[.serializableRead] = "no member of the store answers"
+            // Without an answer, nothing shows that the store has room.
+            for check in [Check.serializableRead, .space] { failures[check] = "no member of the store answers" }
         }
         if await lacksLeader { failures[.linearizableRead] = "RAFT NO LEADER" }
         return failures.filter { checks.contains($0.key) }
