@@ -30,9 +30,11 @@ extension Certificate {
         let attribute = subject.flatMap { $0 }.last { $0.type == .RDNAttributeType.commonName }
         guard let common = attribute.flatMap({ String($0.value) }) else { return nil }
         // `flotilla certs` writes `client/NAME` there, cut to the 64 characters that X.509 allows.
+        // Other certificates have no such URI, so its absence is no error.
         if let whole = try? certifiedName, case .client(let name) = whole, whole.description.prefix(64) == common {
             return name
         }
+        // A gateway that needs a name refuses the client, and logs the rule.
         return try? ClientName(common)
     }
 

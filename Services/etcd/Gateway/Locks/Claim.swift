@@ -55,6 +55,7 @@ struct Claim: Sendable {
             guard let before = page.items.first else { return reply.revision }
             let changes = WatchCursor(
                 after: WatchOrigin(of: call.link.tree, at: reply), in: [own, Tree.KeyRange(before.key)])
+            // After a compaction, the next query shows what was missed.
             do { _ = try await changes.next() } catch let error as FlotillaError where error.code == .compacted {}
         }
     }
@@ -73,7 +74,7 @@ struct Claim: Sendable {
                 Tree.Transaction(if: [.number(Tree.KeyRange(key), .revision, .equal, revision)], then: [delete])))
         let done = Signal()
         Task { [call] in
-            // The reservation keeps a gateway that stops waiting.
+            // A stopping gateway waits until this reservation is released.
             defer { withExtendedLifetime(call.memory, done.raise) }
             do { _ = try await persistently { try await call.link.process(command) } } catch {
                 call.caller.tenant.logger.warning(

@@ -37,8 +37,11 @@ final class CommandWindow: @unchecked Sendable {
         guard !exchange(&isSending, with: true) else { return }
         defer { isSending = false }
         while room > 0, let (request, complete, deadline) = waiting.popFirst() {
-            if request.isCancelled || deadline < .now() {
-                complete(.failure(request.isCancelled ? EtcdError.canceled : .timedOut))
+            if request.isCancelled {
+                complete(.failure(CancellationError()))
+            } else if deadline < .now() {
+                // Callers that repeat a command through an outage look for this code.
+                complete(.failure(FlotillaError(.timeout, "too many commands were waiting")))
             } else {
                 send(request, complete)
             }
