@@ -25,7 +25,10 @@ import Testing
                     return holds() ? true : nil
                 }
             }
-            try await change(until: "the archive is full") { archiver.printed.contains("is full") }
+            // The disk has room for two snapshots. A reader may hold some of it for a moment.
+            try await change(until: "the archive is full after its second snapshot") {
+                archiver.printed.split(separator: "archived a snapshot").dropFirst(2).joined().contains("is full")
+            }
             // Another program takes what is left.
             try disk.fill()
             let pruned = try await run("/usr/bin/env", command("prune", "--keep", "1"))

@@ -18,6 +18,29 @@ import Testing
         try database.close()
         #expect([link, target].map { DiskReserve.size(of: $0 + ".reserve") } == [0, DiskReserve.bytes])
     }
+
+    @Test func `a write-ahead log that a reader has kept from being emptied does not fill the disk`() throws {
+        let shelf = try Shelf()
+        let files = [shelf.path, shelf.path + "-wal"]
+        let database = try ArchiveDatabase(path: shelf.path, for: .archiving, keepsReserve: true) {
+            (9 << 19) - files.map(DiskReserve.size).reduce(0, +)
+        }
+        func addMebibyte(as table: String) throws {
+            try database.writeAlone(adding: 1 << 20) {
+                try $0.execute(sql: "CREATE TABLE \(table) AS SELECT zeroblob(1048576)")
+            }
+            try database.emptyWriteAheadLog()
+        }
+        try shelf.database.pool.read { reader in
+            _ = try reader.tableExists("snapshot")
+            try addMebibyte(as: "a")
+        }
+        #expect(DiskReserve.size(of: files[1]) > 1 << 20)
+        try addMebibyte(as: "b")
+        let refusal = #expect(throws: ArchiveError.self) { try addMebibyte(as: "c") }
+        #expect(refusal?.code == .full)
+    }
+
     @Test func `a snapshot is read as it was archived, and archived once`() async throws {
         let shelf = try Shelf()
         let number = try #require(try shelf.add(10))

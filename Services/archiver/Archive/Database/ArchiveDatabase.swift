@@ -32,10 +32,14 @@ package struct ArchiveDatabase: Sendable {
 
     /// Opens the archive in a file.
     ///
-    /// - Parameter keepsReserve: whether to refuse additions that would leave no disk space for a removal.
+    /// - Parameters:
+    ///   - keepsReserve: whether to refuse additions that would leave no disk space for a removal.
+    ///   - freeBytes: the room on the disk; `nil` to ask the file system.
     /// - Throws: `ArchiveError` with `notFound` or `notAnArchive`, or SQLite's error if it can't open the file.
-    package init(path: String, for purpose: Purpose, keepsReserve: Bool = false) throws {
-        let reserve = DiskReserve(beside: path)
+    package init(
+        path: String, for purpose: Purpose, keepsReserve: Bool = false, freeBytes: (@Sendable () -> Int)? = nil
+    ) throws {
+        let reserve = DiskReserve(beside: path, freeBytes: freeBytes)
         self.reserve = reserve
         self.keepsReserve = keepsReserve
         if purpose == .reading {
@@ -259,7 +263,7 @@ package struct ArchiveDatabase: Sendable {
     /// - Throws: `ArchiveError` with `full` or `notFound`.
     func checkRoom() throws {
         try checkFiles()
-        if keepsReserve { try alone { try reserve.claim(for: 0) } }
+        if keepsReserve { try alone { try claimRoom(for: 0) } }
     }
 
     /// Writes in a transaction, while no other process does.
@@ -268,8 +272,16 @@ package struct ArchiveDatabase: Sendable {
     /// - Throws: `ArchiveError` with `full`, and what `alone` throws.
     func writeAlone<Value>(adding bytes: Int, _ body: (Database) throws -> Value) throws -> Value {
         try alone {
-            if keepsReserve { try reserve.claim(for: bytes) }
+            if keepsReserve { try claimRoom(for: bytes) }
             return try pool.write(body)
+        }
+    }
+
+    /// A reader may have kept the write-ahead log from being emptied. The disk is not full while that would make room.
+    private func claimRoom(for bytes: Int) throws {
+        do { try reserve.claim(for: bytes) } catch let error as ArchiveError where error.code == .full {
+            try checkpoint()
+            try reserve.claim(for: bytes)
         }
     }
 
@@ -288,16 +300,18 @@ package struct ArchiveDatabase: Sendable {
     /// too. A later call empties the log.
     func emptyWriteAheadLog() throws {
         do {
-            try alone(patience: .zero) {
-                try pool.writeWithoutTransaction { db in
-                    try db.execute(sql: "PRAGMA busy_timeout = 0")
-                    // If a reader prevents this, a later call does it. The next commit reports any other error.
-                    _ = try? db.checkpoint(.truncate)
-                    try db.execute(sql: "PRAGMA busy_timeout = \(Int(Self.busyTimeout / .milliseconds(1)))")
-                }
-            }
+            try alone(patience: .zero) { try checkpoint() }
         } catch let error as DatabaseError where error.resultCode == .SQLITE_BUSY {
             // Another process writes.
+        }
+    }
+
+    private func checkpoint() throws {
+        try pool.writeWithoutTransaction { db in
+            try db.execute(sql: "PRAGMA busy_timeout = 0")
+            // If a reader prevents this, a later call does it. The next commit reports any other error.
+            _ = try? db.checkpoint(.truncate)
+            try db.execute(sql: "PRAGMA busy_timeout = \(Int(Self.busyTimeout / .milliseconds(1)))")
         }
     }
 

@@ -14,7 +14,13 @@ struct DiskReserve: Sendable {
     private var database: String { (name as NSString).resolvingSymlinksInPath }
     private var path: String { database + ".reserve" }
 
-    init(beside database: String) { name = database }
+    /// Stands in for the file system in tests.
+    private let freeBytes: (@Sendable () -> Int)?
+
+    init(beside database: String, freeBytes: (@Sendable () -> Int)? = nil) {
+        name = database
+        self.freeBytes = freeBytes
+    }
 
     /// The size of the disk, and how many bytes are free.
     func space() throws -> (total: Int, free: Int) {
@@ -22,7 +28,7 @@ struct DiskReserve: Sendable {
         func bytes(_ key: FileAttributeKey) -> Int { Int(clamping: (disk[key] as? NSNumber)?.uint64Value ?? 0) }
         let total = bytes(.systemSize)
         // Some file systems report no size. There, only a failed write shows that the disk is full.
-        return total == 0 ? (.max, .max) : (total, bytes(.systemFreeSize))
+        return total == 0 ? (.max, .max) : (total, freeBytes?() ?? bytes(.systemFreeSize))
     }
 
     /// Fills the reserve, and checks that the disk also has room to add `bytes`.
