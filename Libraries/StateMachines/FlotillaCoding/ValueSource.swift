@@ -1,3 +1,4 @@
+import FlotillaWire
 import NIOCore
 
 #if canImport(FoundationEssentials)
@@ -130,10 +131,8 @@ final class ValueSource {
     }
 
     func text(at start: Int) throws -> String {
-        let content = try content(of: .text, at: start)
-        // Most texts are ASCII. To have others validated takes much longer.
-        if content.reduce(0, |) < 0x80 { return String(decoding: content, as: UTF8.self) }
-        guard let text = String(validating: content, as: UTF8.self) else { throw mismatch("a text is not UTF-8") }
+        let content = UnsafeRawBufferPointer(try content(of: .text, at: start))
+        guard let text = String(checkingUTF8: content) else { throw mismatch("a text is not UTF-8") }
         return text
     }
 

@@ -117,7 +117,7 @@ public struct WireReader: Sendable {
     public mutating func wholeText() throws(WireError) -> String { try Self.text(in: try block(limit: .max)) }
 
     private static func text(in bytes: ByteBuffer) throws(WireError) -> String {
-        guard let text = String(validating: bytes.readableBytesView, as: UTF8.self) else {
+        guard let text = bytes.withUnsafeReadableBytes({ String(checkingUTF8: $0) }) else {
             throw WireError(.malformed, "a text is not UTF-8")
         }
         return text
@@ -221,14 +221,20 @@ public struct WireReader: Sendable {
     /// Reads a 32-bit count and that many elements.
     ///
     /// No memory is reserved for the count, so a false one costs nothing: reading fails when the bytes run out.
+    @inlinable
     public mutating func list<Element>(
         limit: Int, _ element: (inout WireReader) throws(WireError) -> Element
     ) throws(WireError) -> [Element] {
         let count = Int(try integer(as: UInt32.self))
-        guard count <= limit else { throw WireError(.limit, "a list of \(count) elements, the limit is \(limit)") }
+        guard count <= limit else { throw Self.longList(count, limit: limit) }
         var elements: [Element] = []
         for _ in 0..<count { elements.append(try element(&self)) }
         return elements
+    }
+
+    @usableFromInline @inline(never)
+    static func longList(_ count: Int, limit: Int) -> WireError {
+        WireError(.limit, "a list of \(count) elements, the limit is \(limit)")
     }
 
     /// Reads a list of values.

@@ -131,6 +131,7 @@ extension Tree.Change: WireCodable {
 
 extension Tree.ChangePage: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
+        buffer.reserveCapacity(minimumWritableBytes: changes.reduce(0) { $0 + $1.byteCount })
         buffer.write(all: changes)
         next.encode(into: &buffer)
     }

@@ -16,10 +16,8 @@ extension Tree {
 
         /// A single key.
         public init(_ key: Key) {
-            let end = [UInt8](unsafeUninitializedCapacity: key.bytes.count + 1) { bytes, count in
-                count = bytes.initialize(fromContentsOf: key.bytes) + 1
-                bytes[count - 1] = 0
-            }
+            var end = [UInt8](repeating: 0, count: key.bytes.count + 1)
+            end.withUnsafeMutableBytes { end in key.bytes.withUnsafeBytes(end.copyMemory) }
             self.init(from: key, to: Key(end))
         }
 
