@@ -26,7 +26,7 @@ final class StoreLink: Sendable {
     private let scans: AsyncSemaphore
     /// Scans that need no leader must not wait behind those that wait for one.
     private let staleScans: AsyncSemaphore
-    let commands: CommandWindow
+    let commands: CommandWindow<StoreRequest>
     private let clusterID: UInt64
     let memberID: UInt64
     private let seen = Mutex(Seen())

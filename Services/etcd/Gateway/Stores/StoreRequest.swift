@@ -3,7 +3,7 @@ import NIOCore
 import Synchronization
 
 /// A command or a query on its way to a store. It needs no task, and can be cancelled from any thread.
-final class StoreRequest: Sendable {
+final class StoreRequest: WaitingCommand {
     typealias Complete = @Sendable (Result<RawResult, any Error>) -> Void
 
     private static let cancelled = UInt64.max
