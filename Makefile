@@ -210,10 +210,10 @@ bench-trees: ## measures the machine `tree`: puts beside `kv`, watches, memory a
 	swift build -c release $(PIECES) --product trees
 	ulimit -n 8192 && .build/pieces/release/trees
 
-benchmarks: build ## measures everything that docs/benchmarks shows, and keeps it there; takes over an hour
-	ops/need-packages python3 $(PEERS)
-	# A row that fails is said in the table, and keeps nobody from the comparison.
-	status=0; Benchmarks/scripts/bench '*' --runs 3 --save system || status=$$?; Benchmarks/scripts/bench-peers --save peers; exit $$status
+benchmarks: programs pieces test-build ## measures and saves all that docs/benchmarks shows, in two hours (FLAGS="peers trees": some parts)
+	ops/need-packages binutils $(PEERS)
+	swift build -c release $(PIECES)
+	Benchmarks/scripts/save-benchmarks $(FLAGS)
 
 models: ## checks the models of protocols in Tests/Models, and that their faulty variants fail
 	ops/need-packages spin gcc

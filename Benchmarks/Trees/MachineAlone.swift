@@ -20,25 +20,36 @@ struct MachineAlone {
         try alone.measureLongCommands(keys: keys)
     }
 
+    /// Like a node, this keeps no piece of a snapshot and no page.
     private func measureWholeState() throws {
-        var pieces: [ByteBuffer] = []
-        try Self.show("snapshot") {
-            let snapshot = tree.snapshot()
-            while let piece = try snapshot?.next() { pieces.append(piece) }
+        let clock = ContinuousClock()
+        try Self.showMedian("snapshot") { try clock.measure { try forEachPiece { _ in } } }
+        try Self.showMedian("restore") {
+            var (copy, time) = (Tree(), Duration.zero)
+            try forEachPiece { piece in time += try clock.measure { try copy.restore(piece) } }
+            try copy.finishRestore()
+            return time
         }
-        var copy = Tree()
-        try Self.show("restore") { for piece in pieces { try copy.restore(piece) } }
-        try copy.finishRestore()
-        Self.show("listing") {
-            var next: Tree.Key? = Tree.Key([])
+        try Self.showMedian("listing") {
+            var (next, time) = (Optional(Tree.Key([])), Duration.zero)
             let context = QueryContext(index: 1, term: 1, machineVersion: 0)
-            while let start = next,
-                case .page(let page) = tree.answer(.page(Tree.Read(Tree.KeyRange(from: start, to: nil))), at: context)
-                    .outcome
-            {
+            while let start = next {
+                var (query, answer) = (ByteBuffer(), ByteBuffer())
+                Tree.Query.page(Tree.Read(Tree.KeyRange(from: start, to: nil))).encode(into: &query)
+                time += try clock.measure { _ = try tree.answerQuery(query, at: context, into: &answer) }
+                var reader = WireReader(answer)
+                guard case .page(let page) = try Tree.Answer(from: &reader).outcome else {
+                    throw WireError(.malformed, "the answer is no page")
+                }
                 next = page.next
             }
+            return time
         }
+    }
+
+    private func forEachPiece(_ body: (ByteBuffer) throws -> Void) throws {
+        let snapshot = tree.snapshot()
+        while let piece = try snapshot?.next() { try body(piece) }
     }
 
     private mutating func measureLongCommands(keys: Int) throws {
@@ -66,6 +77,10 @@ struct MachineAlone {
 
     private static func show(_ name: String, _ work: () throws -> Void) rethrows {
         print("  \(name): \(try ContinuousClock().measure(work).text)")
+    }
+
+    private static func showMedian(_ name: String, _ time: () throws -> Duration) rethrows {
+        print("  \(name): \(try (0..<5).map { _ in try time() }.sorted()[2].text)")
     }
 
     private static func residentBytes() throws -> Int {

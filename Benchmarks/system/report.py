@@ -39,6 +39,11 @@ def versions(*more):
     return found | {command[0]: first_line(*command) for command in more}
 
 
+def heading(report: dict[str, dict[str, object]]) -> list[str]:
+    """The lines that name the machine and the versions."""
+    return ["# %s: %s" % pair for pair in (report["machine"] | report["versions"]).items()]
+
+
 def save(name, arguments, report, lines, chart=None):
     """Keeps a report where others find it: all of it as JSON, the table as it was printed, and a chart if there is one."""
     directory = os.path.join(ROOT, "docs/benchmarks")
@@ -49,9 +54,7 @@ def save(name, arguments, report, lines, chart=None):
         file.write(json.dumps(report, indent=1).replace(ROOT + "/", "") + "\n")
     with open(path + ".txt", "w") as file:
         file.write("$ %s\n" % " ".join(arguments))
-        for key, value in (report["machine"] | report["versions"]).items():
-            file.write("# %s: %s\n" % (key, value))
-        file.write("\n".join([""] + lines) + "\n")
+        file.write("\n".join(heading(report) + [""] + lines) + "\n")
     if chart:
         with open(path + ".svg", "w") as file:
             file.write(chart)
