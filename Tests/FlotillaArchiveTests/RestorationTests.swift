@@ -13,7 +13,7 @@ import Testing
     /// Restores a snapshot and some entries onto two nodes, which answer as real ones unless `answer` says otherwise.
     private func restore(
         _ answer: @escaping @Sendable (ClientRequest) -> ClientResponse?
-    ) async throws -> Result<Restoration.End, any Error> {
+    ) async throws -> Result<Restoration.Outcome, any Error> {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.addLog(11...12)
@@ -43,7 +43,7 @@ import Testing
         let restoration = Restoration(
             client: client, source: ArchivedSource(database: shelf.database, plan: plan), name: cluster.name,
             nodes: nodes.map(\.name), report: { _ in })
-        let result: Result<Restoration.End, any Error>
+        let result: Result<Restoration.Outcome, any Error>
         do { result = .success(try await restoration.run()) } catch { result = .failure(error) }
         await client.shutdown()
         for node in nodes { await node.stop() }

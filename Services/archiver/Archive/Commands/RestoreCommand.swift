@@ -120,8 +120,8 @@ struct RestoreCommand: ControlCommand {
             let server = try await DiscardedServer(in: path, files: AsyncFiles())
             let source = try DiscardedSource(server, to: toIndex == nil && toTime == nil ? nil : try target())
             try await source.checkMoment()
-            let last = try await restore(source, context)
-            return try show(last, of: source, snapshot: nil, context)
+            let restored = try await restore(source, context)
+            return try show(restored, of: source, snapshot: nil, context)
         }
         guard let copies else {
             return try await archive.withDatabase(context) { try await restore(from: $0, context) }
@@ -141,11 +141,11 @@ struct RestoreCommand: ControlCommand {
         let plan = try RestorePlan(backups, snapshot: snapshot, of: from, identity: id, to: try target())
         for note in try plan.notes(backups) { context.note(note) }
         let source = ArchivedSource(database: backups, plan: plan)
-        let last = try await restore(source, context)
-        try show(last, of: source, snapshot: copies == nil ? plan.snapshot.number : nil, context)
+        let restored = try await restore(source, context)
+        try show(restored, of: source, snapshot: copies == nil ? plan.snapshot.number : nil, context)
     }
 
-    private func restore(_ source: any RestoreSource, _ context: ControlContext) async throws -> Restoration.End {
+    private func restore(_ source: any RestoreSource, _ context: ControlContext) async throws -> Restoration.Outcome {
         try await withClient(context) { client in
             try await Restoration(
                 client: client, source: source, name: try newName(), nodes: try nodes(), raisesRevision: raise,
@@ -173,12 +173,13 @@ struct RestoreCommand: ControlCommand {
     }
 
     private func show(
-        _ last: Restoration.End, of source: any RestoreSource, snapshot: Int64?, _ context: ControlContext
+        _ restored: Restoration.Outcome, of source: any RestoreSource, snapshot: Int64?, _ context: ControlContext
     ) throws {
+        let last = restored.end
         let (cluster, time) = (try newName().description, TimestampFormat.text(Int64(clamping: last.time)))
         switch archive.output {
         case .json:
-            let names = try nodes().map(\.description)
+            let names = restored.voters.map(\.description)
             try context.json(
                 View(cluster: cluster, members: names, snapshot: snapshot, index: last.index.rawValue, time: time))
         case .text:

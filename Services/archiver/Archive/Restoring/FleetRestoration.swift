@@ -247,7 +247,7 @@ struct FleetRestoration: Sendable {
         _ name: ClusterName, on nodes: [NodeName], voters: Int, as old: ClusterConfiguration, _ site: RestoreSite,
         _ outcome: inout Outcome
     ) async throws {
-        try await RestoredMembers(client: client, name: name, step: { _ in }, report: report).add(
+        let added = try await RestoredMembers(client: client, name: name, step: { _ in }, report: report).add(
             on: nodes, after: voters)
         if old.isManaged, site.hasFloors {
             let cluster = client.cluster(name, of: Counter.self)
@@ -261,7 +261,7 @@ struct FleetRestoration: Sendable {
                 ? "it should have \(old.wantedVoters) voters, but there are too few nodes" : nil,
             nonVoters > 0 ? "its members without a vote (\(nonVoters)) are left out" : nil,
         ].compactMap { $0 }
-        outcome.members = nodes.map(\.description).sorted()
+        outcome.members = added.map(\.description).sorted()
         outcome.note = lacks.isEmpty ? nil : lacks.joined(separator: "; ")
     }
 }

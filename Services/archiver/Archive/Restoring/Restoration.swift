@@ -34,11 +34,14 @@ struct Restoration {
     /// The last entry of the old cluster that is in the new one, and the leader's clock in it.
     typealias End = (index: LogIndex, time: UInt64)
 
+    /// Where the log of the new cluster ends, and the nodes of its voters.
+    typealias Outcome = (end: End, voters: [NodeName])
+
     /// Restores the cluster.
     ///
     /// - Throws: `ArchiveError` or `FlotillaError` before anything is created. After that, `RestoreFailure`, which says
     ///   what remains on the nodes.
-    func run() async throws -> End {
+    func run() async throws -> Outcome {
         let site = try await RestoreSite(client, nodes: nodes, leaders: [nodes[0]], raisesRevision: raisesRevision)
         step("verifying \(source.label)")
         let verified = try await VerifiedSource(source)
@@ -48,8 +51,7 @@ struct Restoration {
             throw FlotillaError(.clusterExists, "there is a cluster named \(name)")
         }
         let end = try await startFirstMember(of: verified, at: site)
-        try await members.add(on: nodes)
-        return end
+        return (end, try await members.add(on: nodes))
     }
 
     /// Makes the cluster with its first member, and returns once that leads.

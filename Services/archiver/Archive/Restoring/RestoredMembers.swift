@@ -12,25 +12,51 @@ struct RestoredMembers {
     let step: (String) -> Void
     let report: (String) -> Void
 
-    /// Returns once the cluster has a voter on each node.
+    /// Adds a voter on each node, and returns once the leader lists at least that many.
     ///
-    /// - Parameter voters: how many of the nodes, from the first on, have one already.
+    /// - Parameter count: how many of the nodes, from the first on, have one already.
+    /// - Returns: the nodes of the voters. They differ from `nodes` if somebody has moved a member meanwhile.
     /// - Throws: `RestoreFailure`.
-    func add(on nodes: [NodeName], after voters: Int = 1) async throws {
+    func add(on nodes: [NodeName], after count: Int = 1) async throws -> [NodeName] {
         let cluster = client.cluster(name, of: Counter.self)
-        for (position, node) in nodes.enumerated().dropFirst(voters) {
-            step("adding \(name)@\(node)")
-            do {
-                try await waitForVote(of: try await add(node, to: cluster), on: node, in: cluster)
-            } catch {
-                let done = nodes[..<position].map(\.description).joined(separator: ", ")
-                throw RestoreFailure(
-                    cause: error,
-                    advice: """
-                        Cluster \(name) stays. It has all data, and voters on \(done). Don't restore it again. See \
-                        `flotilla member list --cluster \(name)`, and \(advice(toAdd: nodes[position...])).
-                        """)
+        var voters = Array(nodes.prefix(count))
+        var missing = nodes.dropFirst(count)
+        do {
+            // If a member is moved to one of the later nodes, that node adds no voter. The next round makes up for it.
+            for _ in nodes {
+                while let node = missing.first {
+                    step("adding \(name)@\(node)")
+                    try await waitForVote(of: try await add(node, to: cluster), on: node, in: cluster)
+                    voters.append(missing.removeFirst())
+                }
+                voters = try await self.voters(of: cluster, expecting: nodes.count)
+                if voters.count >= nodes.count { return voters }
+                missing = nodes.filter { !voters.contains($0) }.prefix(nodes.count - voters.count)
             }
+            throw FlotillaError(.clusterChangeNotPermitted, "somebody else keeps changing the members of \(name)")
+        } catch {
+            let done = voters.map(\.description).joined(separator: ", ")
+            let rest = missing.isEmpty ? "check that it has \(nodes.count) voters" : advice(toAdd: missing)
+            throw RestoreFailure(
+                cause: error,
+                advice: """
+                    Cluster \(name) stays. It has all data, and voters on \(done). Don't restore it again. See \
+                    `flotilla member list --cluster \(name)`, and \(rest).
+                    """)
+        }
+    }
+
+    /// The nodes of the voters. If they are too few, this waits until an open move has freed its old node.
+    private func voters(of cluster: ClusterClient<Counter>, expecting count: Int) async throws -> [NodeName] {
+        let giveUp = ContinuousClock.now + Self.patience
+        while true {
+            let members = try await cluster.members(timeout: Self.patience).configuration
+            let voters = members.voters.filter { $0.uid != members.move?.new }.map(\.id.node)
+            if voters.count >= count || members.move == nil { return voters }
+            guard ContinuousClock.now < giveUp else {
+                throw FlotillaError(.clusterChangeNotPermitted, "a member of \(name) is still being moved")
+            }
+            try await Task.sleep(for: .milliseconds(100))
         }
     }
 
@@ -49,7 +75,7 @@ struct RestoredMembers {
                 // The previous member's promotion to voter may not be committed yet.
                 try await Task.sleep(for: .milliseconds(50))
             } catch let error as FlotillaError where error.code == .alreadyMember {
-                // An interrupted restore has added it, or a host has joined its store.
+                // An interrupted restore has added it, a host has joined its store, or a member is moved there.
                 let members = try await cluster.members(timeout: Self.patience).configuration.members
                 guard let member = members.first(where: { $0.id.node == node }) else { throw error }
                 return member.uid
