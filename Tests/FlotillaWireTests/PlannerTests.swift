@@ -40,6 +40,20 @@ private struct Scene {
 
 @Suite("The planner")
 struct PlannerTests {
+    @Test func `takes an absent voter out of the catalogue before a retired one that its majority needs`() throws {
+        var scene = try Scene(zones: "aaaaa", on: [0, 1, 2, 3, 4])
+        scene.cluster.name = ClusterName(catalogue: ClusterID(high: 1, low: 1))
+        scene.cluster.absent = Set(scene.cluster.configuration.members.suffix(2).map(\.uid))
+        scene.nodes[Scene.id(0)]?.isRetired = true
+        scene.nodes[Scene.id(0)]?.takesMembers = false
+        var removed: [String] = []
+        while case .take(.remove(let member), _) = scene.decision {
+            removed.append(scene.cluster.absent.contains(member.uid) ? "absent" : "\(member.id.node)")
+            scene.take(.remove(member))
+        }
+        #expect(removed == ["absent", "n0"])
+    }
+
     @Test func `gets nearer with each step, and ends with the best spread`() throws {
         var random = SeededGenerator(seed: 1)
         for round in 0..<2_000 {

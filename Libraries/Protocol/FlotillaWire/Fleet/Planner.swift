@@ -106,7 +106,9 @@ package struct Planner: Equatable, Sendable {
             {
                 return .take(.move(member, to: target), reason: reason)
             }
-            if isRetired, cluster.configuration.removing(member.uid).seats > 0 {
+            // A step that the leader refuses would keep `resize` from removing the absent voters first.
+            let others = cluster.configuration.removing(member.uid).voters
+            if isRetired, 2 * others.count(where: { !cluster.absent.contains($0.uid) }) > others.count {
                 return .take(.remove(member), reason: reason)
             }
             decision = .wait(reason: "\(reason), and no stable node can take its member without crowding a zone")
