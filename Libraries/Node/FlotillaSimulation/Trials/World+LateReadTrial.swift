@@ -31,12 +31,14 @@ extension World {
         _ = advance(for: 5_000_000_000) { self.leader(of: request.cluster)?.host == two }
         cut(three, from: [two])
         join(two, with: [one])
-        if reads, lead(request.cluster, two, within: 5_000_000_000) {
+        let isOverwritten = reads && lead(request.cluster, two, within: 5_000_000_000)
+        if isOverwritten {
             guard fill(plan.options.logFilesBehind + 2, of: request.cluster, from: trialClient) else { return false }
             _ = lead(request.cluster, one, within: 3_000_000_000)
-            _ = advance(for: 30_000_000_000) { !self.isReading(request.cluster, on: one) }
         }
+        // The leader keeps a read only if a follower needs it when it ends.
         join(three, with: [one])
+        if isOverwritten { _ = advance(for: 30_000_000_000) { !self.isReading(request.cluster, on: one) } }
         join(three, with: [two])
         guard takesCommands(request.cluster, from: trialClient) else { return false }
         let isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
