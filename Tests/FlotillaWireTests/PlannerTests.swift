@@ -44,6 +44,7 @@ struct PlannerTests {
         var scene = try Scene(zones: "aaaaa", on: [0, 1, 2, 3, 4])
         scene.cluster.name = ClusterName(catalogue: ClusterID(high: 1, low: 1))
         scene.cluster.absent = Set(scene.cluster.configuration.members.suffix(2).map(\.uid))
+        for number in [3, 4] { scene.nodes[Scene.id(number)]?.health = .down }
         scene.nodes[Scene.id(0)]?.isRetired = true
         scene.nodes[Scene.id(0)]?.takesMembers = false
         var removed: [String] = []
