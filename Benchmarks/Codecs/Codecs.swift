@@ -6,7 +6,7 @@ import ThreeNodes
 
 /// codecs [IN-FLIGHT [SECONDS]]: commands a second through three nodes on this machine's disk, for a machine with codecs that are
 /// written by hand and for the same machine with `Codable`. They take turns. Ends with 1 when the second has less than 70 % of
-/// the first. That goal is for up to 64 in flight.
+/// the first.
 @main struct Codecs {
     /// What a machine with `Codable` must reach.
     static let goal = 0.7
@@ -35,8 +35,8 @@ import ThreeNodes
             }
             return ratios.sorted()[rounds / 2]
         }
-        print(String(format: "median: %.0f %%, the goal with up to 64 in flight is %.0f %%", ratio * 100, goal * 100))
-        if inFlight <= 64, ratio < goal { exit(1) }
+        print(String(format: "median: %.0f %%, the goal is %.0f %%", ratio * 100, goal * 100))
+        if ratio < goal { exit(1) }
     }
 
     /// Commands a second, of which so many are open at a time.
