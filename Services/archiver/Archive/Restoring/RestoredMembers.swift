@@ -56,6 +56,7 @@ struct RestoredMembers {
             guard ContinuousClock.now < giveUp else {
                 throw FlotillaError(.clusterChangeNotPermitted, "a member of \(name) is still being moved")
             }
+            // The protocol has no request that waits for the end of a move.
             try await Task.sleep(for: .milliseconds(100))
         }
     }
