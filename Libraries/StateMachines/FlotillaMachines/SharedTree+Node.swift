@@ -1,3 +1,5 @@
+import FlotillaWire
+
 extension SharedTree {
     /// A leaf with elements, or an inner node with children.
     ///
@@ -56,10 +58,11 @@ extension SharedTree {
             }
         }
 
-        /// This must not retain an element, since that would wait for its memory.
+        /// This must not retain an element, since that would wait for its memory. The compiler retains one around a
+        /// prefetch in its own method, so elements only name their addresses.
         private func prefetch(_ elements: ArraySlice<Element>, _ isWanted: (SharedTreeSummary) -> Bool) {
             for position in elements.indices where isWanted(elements[position].summary) {
-                elements[position].prefetch()
+                elements[position].memory.prefetch()
             }
         }
 

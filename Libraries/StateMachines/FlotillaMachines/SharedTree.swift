@@ -1,3 +1,5 @@
+import FlotillaWire
+
 /// What a `SharedTree` holds.
 protocol SharedTreeElement: Sendable {
     associatedtype Key: Comparable & Sendable
@@ -5,14 +7,14 @@ protocol SharedTreeElement: Sendable {
     /// Negative, zero or positive as the element comes before, at or after a key.
     func compare(to key: Key) -> Int
     var summary: SharedTreeSummary { get }
-    /// Called shortly before the element is visited.
-    func prefetch()
+    /// What the processor should fetch before the element is visited.
+    var memory: MemoryRange { get }
 }
 
 extension SharedTreeElement {
     func compare(to other: Key) -> Int { key < other ? -1 : key == other ? 0 : 1 }
     var summary: SharedTreeSummary { SharedTreeSummary(count: 1) }
-    func prefetch() {}
+    var memory: MemoryRange { MemoryRange() }
 }
 
 /// What a node knows about all elements below it.

@@ -100,8 +100,8 @@ struct TreeRecord: @unchecked Sendable {
         }
     }
 
-    /// Has the processor fetch the start of the record. Neighbours by key are rarely neighbours in memory.
-    func prefetch() { MemoryRange(of: storage, bytes: 384).prefetch() }
+    /// The start of the record, for prefetching. Neighbours by key are rarely neighbours in memory.
+    var memory: MemoryRange { MemoryRange(of: storage, bytes: 384) }
 
     /// No less than `encodeItem` writes.
     func itemByteCount(withValue: Bool) -> Int {

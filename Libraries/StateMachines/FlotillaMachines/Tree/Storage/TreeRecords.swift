@@ -1,3 +1,5 @@
+import FlotillaWire
+
 /// The keys of a tree and their history, in three indexes that share the records.
 ///
 /// The past of a key is a chain: the event of each record refers to the record that it has replaced. So a put changes
@@ -15,7 +17,7 @@ struct TreeRecords: Sendable {
         }
 
         var key: Tree.Key { record.key }
-        func prefetch() { record.prefetch() }
+        var memory: MemoryRange { record.memory }
         func compare(to key: Tree.Key) -> Int { record.compareKey(to: key) }
         var summary: SharedTreeSummary { SharedTreeSummary(count: stamp > 0 ? 1 : 0, revision: abs(stamp)) }
     }
@@ -25,7 +27,7 @@ struct TreeRecords: Sendable {
         let record: TreeRecord
         var replaced: TreeRecord?
 
-        func prefetch() { record.prefetch() }
+        var memory: MemoryRange { record.memory }
 
         /// The memory that dropping it frees.
         var byteCount: Int {
