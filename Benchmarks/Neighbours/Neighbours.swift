@@ -5,6 +5,7 @@ import ThreeNodes
 /// neighbours [MICROSECONDS [SECONDS]]: the latency of a counter, alone and beside a machine that takes so long for a
 /// command and has 1,000 in flight. Fifty idle clusters show whether there are elections. Ends with 1 if there is one, or
 /// if the p99 is above 25 ms. Then the same beside floods of requests to a tree, where the p99 may be 50 ms.
+/// The last row, beside puts that use all of the disk's bandwidth, depends on the disk and has no goal.
 @main struct Neighbours {
     static let goal = Duration.milliseconds(25)
     static let goalBesideFloods = Duration.milliseconds(50)
@@ -33,6 +34,7 @@ import ThreeNodes
             let beside = try await p99(of: counter, seconds, named: "beside the slow machine")
             print("the slow machine has applied \(try await commands) commands")
             let flooded = try await worstP99BesideFloods(of: counter, seconds, on: nodes)
+            try await measureBesideLongPuts(counter, seconds, on: nodes)
             let elections = try await terms(of: all) - before
             print("new terms in the other clusters: \(elections)")
             return elections == 0 && beside <= goal && flooded <= goalBesideFloods
@@ -44,10 +46,7 @@ import ThreeNodes
         of counter: ClusterClient<Counter>, _ seconds: Int, on nodes: ThreeNodes
     ) async throws -> Duration {
         _ = try await nodes.start("tree", of: Tree.self)
-        // A client of its own, or the counter's replies would wait behind its answers.
-        var configuration = ClientConfiguration()
-        configuration.timeout = .seconds(60)
-        let client = try await FlotillaClient.connect(to: nodes.addresses, configuration: configuration)
+        let client = try await floodClient(of: nodes)
         let (tree, value) = (try client.tree("tree"), String(repeating: "v", count: 1_000))
         for group in 0..<300 {
             try await tree.transaction {
@@ -71,6 +70,26 @@ import ThreeNodes
         }
         await client.shutdown()
         return worst
+    }
+
+    static func measureBesideLongPuts(
+        _ counter: ClusterClient<Counter>, _ seconds: Int, on nodes: ThreeNodes
+    ) async throws {
+        _ = try await nodes.start("kv", of: KeyValue.self)
+        let client = try await floodClient(of: nodes)
+        let store = client.cluster(try ClusterName("kv"), of: KeyValue.self)
+        let value = String(repeating: "v", count: 1_000_000)
+        async let puts = keepBusy(128, until: .now + .seconds(seconds)) { _ = try await store.put("large", value) }
+        _ = try await p99(of: counter, seconds, named: "beside 128 puts of 1 MB")
+        print("the store has answered \(try await puts) of them")
+        await client.shutdown()
+    }
+
+    /// A flood has its own client, or the counter's replies would wait behind its answers.
+    static func floodClient(of nodes: ThreeNodes) async throws -> FlotillaClient {
+        var configuration = ClientConfiguration()
+        configuration.timeout = .seconds(60)
+        return try await FlotillaClient.connect(to: nodes.addresses, configuration: configuration)
     }
 
     static func terms(of clusters: [ClusterClient<Counter>]) async throws -> UInt64 {
