@@ -10,6 +10,7 @@ extension NodeConfiguration {
         settings.fileBytes = UInt64(clamping: walFileBytes)
         settings.maxTotalBytes = UInt64(clamping: walTotalBytes)
         settings.preparedFiles = walPreparedFiles
+        settings.filesBehind = kernel.logFilesBehind
         settings.syncMethod = walSyncMethod
         settings.commandBytes = kernel.commandBytes
         return settings

@@ -58,6 +58,48 @@ import Testing
         #expect(released() == [2, 3])
     }
 
+    @Test(arguments: [(3, false), (4, true)])
+    func `a busy server waits for its snapshot, unless too many files wait for itself`(
+        ownFiles: UInt64, isFlushed: Bool
+    ) throws {
+        var configuration = KernelConfiguration()
+        (configuration.flushBytes, configuration.carryBytes) = (1, 0)
+        let fleet = try KernelFleet(1, configuration: configuration)
+        for name in ["a", "b"] { try fleet.start(name, on: [1]) }
+        fleet[1].jobs = []
+        let kernel = fleet[1].kernel
+        let (other, busy) = (kernel.hostedServers[0], kernel.hostedServers[1])
+        for sequence in 1...4 as ClosedRange<UInt64> {
+            let server = sequence + ownFiles > 4 ? busy : other
+            let share = WALFileContents.Share(
+                server: server.uid, last: server.core.durableIndex, bytes: configuration.snapshotBytes)
+            kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            fleet.settle()
+        }
+        #expect(kernel.closedFiles.count == 4)
+        #expect(busy.storage.isWritingSegments == isFlushed)
+    }
+
+    @Test(arguments: [(1_000, false), (64 << 20, true)])
+    func `a quiet server leaves a file at once if that costs little`(otherBytes: Int, leaves: Bool) throws {
+        let fleet = try KernelFleet(1)
+        try fleet.start("quiet", on: [1])
+        let kernel = fleet[1].kernel
+        let server = try #require(kernel.hostedServers.first)
+        let shares = [
+            WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: server.table.byteCount),
+            WALFileContents.Share(server: ServerUID(high: .max, low: .max), last: 1, bytes: otherBytes),
+        ]
+        let before = fleet[1].log.count
+        kernel.logFilesClosed([WALFileContents(sequence: 1, shares: shares)])
+        fleet.settle()
+        let rewritten = fleet[1].log.dropFirst(before).reduce(0) { count, record in
+            if case .entries(let entries) = record { count + Int(entries.count) } else { count }
+        }
+        #expect(rewritten == (leaves ? Int(server.core.lastIndex.rawValue) : 0))
+        #expect(kernel.closedFiles.count == (leaves ? 0 : 1))
+    }
+
     /// Six servers write a command into each of 18 files. Returns after which files each was flushed.
     private func flushes(_ change: (inout KernelConfiguration) -> Void) throws -> [[UInt64]] {
         var configuration = KernelConfiguration()

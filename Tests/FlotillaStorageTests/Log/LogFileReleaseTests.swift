@@ -5,8 +5,8 @@ import Testing
 
 /// How files of the write-ahead log are released.
 @Suite struct LogFileReleaseTests {
-    private func filled(_ files: Int) async throws -> TestLog {
-        let log = try await TestLog()
+    private func filled(_ files: Int, settings: WALSettings = TestLog.settings()) async throws -> TestLog {
+        let log = try await TestLog(settings: settings)
         await log.write(.serverCreated(Sample.creation(1)), .serverCreated(Sample.creation(2)))
         var index: UInt64 = 1
         while closed(log).count < files {
@@ -85,6 +85,17 @@ import Testing
         let (node, _, _) = try await recover(log.disk, bases: bases(log))
         #expect(node.closedFiles.map(\.sequence) == [3])
         #expect(node.servers.map { $0.snapshotFloor?.index } == closed(log)[1].shares.map(\.last))
+    }
+
+    @Test(arguments: [(0, 6), (4, 2), (Int.max, 0)])
+    func `all files that may wait for a quiet server are reused`(filesBehind: Int, deleted: Int) async throws {
+        var settings = TestLog.settings()
+        settings.filesBehind = filesBehind
+        let log = try await filled(7, settings: settings)
+        let before = walFiles(log).count
+        await log.write(.filesReleased(oldest: 8))
+        #expect(walFiles(log).min() == "0000000000000008.wal")
+        #expect(walFiles(log).count == before - deleted)
     }
 
     @Test func `a log can be read after a crash anywhere in a release`() async throws {

@@ -38,7 +38,7 @@ extension Kernel {
         startFlush(of: server, through: share.last)
     }
 
-    /// Whether a server takes its next snapshot before too many log files wait.
+    /// Whether a server takes its next snapshot before too many log files wait for it.
     ///
     /// - Parameter bytes: what it is expected to write into each log file.
     func isSnapshotNear(_ server: HostedServer, writing bytes: Int) -> Bool {
@@ -46,7 +46,11 @@ extension Kernel {
         guard server.hasMachine, storage.canSnapshot, !storage.waitsForDiskSpace, server.failure == nil,
             server.ending == nil, !walStatus.limitReached
         else { return false }
-        let filesToCome = max(0, configuration.logFilesBehind - closedFiles.count)
+        // Older files that only others need, such as a quiet catalogue, are emptied without a flush of this server.
+        let waiting = closedFiles.files.drop { file in
+            file.share(of: server.uid).map { isReleasable($0, in: file.sequence) } ?? true
+        }
+        let filesToCome = max(0, configuration.logFilesBehind - waiting.count)
         let (room, isMore) = bytes.multipliedReportingOverflow(by: filesToCome)
         return isMore || bytesToSnapshot(of: server) <= room
     }

@@ -15,7 +15,10 @@ extension Kernel {
         let files = files.map(withoutTruncatedEntries)
         for file in files { closedFiles.append(file) }
         for file in files { flushLargeShares(of: file) }
-        if let newest = files.last { flushInTurns(newest) }
+        if let newest = files.last {
+            flushInTurns(newest)
+            rewriteSmallShares(of: newest)
+        }
         emptyOldestFile()
         releaseLogFiles()
     }
@@ -24,6 +27,16 @@ extension Kernel {
     func logLimitReached() {
         emptyOldestFile()
         releaseLogFiles()
+    }
+
+    /// Writes the entries of the smallest servers into the log again at once, if that adds at most 1 % to a file.
+    /// Otherwise a quiet cluster, such as the catalogue, would keep as many files on disk as may wait.
+    private func rewriteSmallShares(of file: WALFileContents) {
+        let small = file.shares.filter { $0.bytes <= configuration.carryBytes && !isReleasable($0, in: file.sequence) }
+            .compactMap { hosted($0.server) }.filter { hasFewEntries($0) && canRewriteInLog($0) }
+        let budget = min(file.shares.reduce(0) { $0 + $1.bytes } / 100, configuration.carriedBytesPerFile)
+        guard small.reduce(0, { $0 + $1.table.byteCount }) <= budget else { return }
+        for server in small { rewriteInLog(server, through: file.sequence) }
     }
 
     // MARK: Many servers
@@ -80,14 +93,18 @@ extension Kernel {
             let newest = closedFiles.files.last?.sequence
         else { return }
         let bytes = server.table.byteCount
-        let isSmall = bytes <= configuration.carryBytes && bytes <= budget
-        if isSmall && !server.storage.hasUnwrittenTruncation || hasOnlyEndToFlush(server), canRewriteInLog(server) {
+        if hasFewEntries(server) && bytes <= budget || hasOnlyEndToFlush(server), canRewriteInLog(server) {
             budget -= bytes
             rewriteInLog(server, through: newest)
         } else {
             startFlush(
                 of: server, through: closedFiles.shares(of: share.server).map(\.share.last).max() ?? share.last)
         }
+    }
+
+    /// Whether the entries of a server are better written into the log again than flushed.
+    private func hasFewEntries(_ server: HostedServer) -> Bool {
+        server.table.byteCount <= configuration.carryBytes && !server.storage.hasUnwrittenTruncation
     }
 
     /// Whether memory has all entries of a server that are in neither a segment nor a snapshot.

@@ -190,6 +190,7 @@ package struct WorldOptions: Equatable, Sendable {
         var settings = WALSettings(directory: directory)
         settings.fileBytes = UInt64(walFileBytes)
         settings.preparedFiles = walPreparedFiles
+        settings.filesBehind = logFilesBehind
         if let walSpareFiles {
             settings.maxTotalBytes = UInt64((logFilesBehind + 2 * walPreparedFiles + walSpareFiles) * walFileBytes)
         }

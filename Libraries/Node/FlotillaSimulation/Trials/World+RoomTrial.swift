@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaStorage
 import FlotillaWire
 
 /// Full disks.
@@ -14,7 +15,8 @@ extension World {
         else { return false }
         computers[leader.host].disk.isFull = true
         // Write more than fits into the prepared log files.
-        let isTaken = fill(plan.options.walPreparedFiles * 2 + 2, of: request.cluster, from: trialClient)
+        let prepared = plan.options.walSettings(in: "").maxPreparedFiles
+        let isTaken = fill(prepared + 2, of: request.cluster, from: trialClient)
         guard isTaken else { return false }
         for member in members { computers[member].disk.isFull = true }
         // Not on copy-on-write disks: overwriting needs room there too, so a new leader may have none for its first

@@ -22,6 +22,8 @@ public struct WALSettings: Sendable {
     public var maxTotalBytes: UInt64 = 8 << 30
     /// How many prepared files the log keeps (`wal-prepared-files`).
     public var preparedFiles = 2
+    /// How many full files may wait for a quiet server (`wal-max-files-behind`).
+    package var filesBehind = 0
     /// The maximum size of a batch in bytes, unless a single entry is longer.
     public var batchBytes = 4 << 20
     /// How writes are made durable (`wal-sync-method`).
@@ -59,6 +61,10 @@ public struct WALSettings: Sendable {
                 "wal-max-total-bytes", "is \(maxTotalBytes), less than \(preparedFiles + 1) files of \(fileBytes)")
         }
     }
+
+    /// How many files may be prepared, if released ones are reused. The files that wait for a quiet server are released
+    /// together when one more is full. All are needed again, and a new file costs a write of its whole length.
+    package var maxPreparedFiles: Int { preparedFiles + max(preparedFiles, min(filesBehind, 63) + 1) }
 
     /// The size at which batches and runs of entries are split. It is at most a quarter of a file, so that each fits
     /// into a fresh one behind its checkpoint.

@@ -95,7 +95,7 @@ extension WriteAheadLog {
         recycle(released)
     }
 
-    /// Reuses released files until twice `preparedFiles` are prepared, or fewer if the log exceeds its size limit.
+    /// Reuses released files until `maxPreparedFiles` are prepared, or fewer if the log exceeds its size limit.
     /// Deletes the rest.
     ///
     /// The oldest file goes first, and the next one only when it is gone. Otherwise a crash could leave a log with a
@@ -106,7 +106,7 @@ extension WriteAheadLog {
         let isAboveLimit = status.liveBytes > settings.maxTotalBytes
         // A reused file would keep the space that a batch needs.
         guard batchWithoutSpace == nil,
-            needsPreparedFile || !isAboveLimit && position.prepared.count < 2 * settings.preparedFiles
+            needsPreparedFile || !isAboveLimit && position.prepared.count < settings.maxPreparedFiles
         else {
             removeReleasedFiles()
             return
