@@ -30,7 +30,17 @@ extension World {
         _ = advance(for: random.time(1_000_000_000...10_000_000_000)) { false }
         let answers = reached("answer without room: \(state(of: request.cluster))", isAnswering(request, trialClient))
         for member in members { computers[member].disk.isFull = false }
-        return answers && takesCommands(request.cluster, from: trialClient)
+        return answers && takesCommands(request.cluster, from: trialClient) && haveWrittenAll(request.cluster)
+    }
+
+    /// Waits until each member has written the entries that it missed while its disk was full. They may fill its log,
+    /// which then waits for their flush.
+    private func haveWrittenAll(_ cluster: ClusterID) -> Bool {
+        let committed = servers(of: cluster).map(\.server.core.commitIndex).max() ?? .zero
+        let isWritten = advance(for: Self.healLimit) { [self] in
+            servers(of: cluster).allSatisfy { $0.server.core.durableIndex >= committed }
+        }
+        return reached("write what was missed: \(state(of: cluster))", isWritten)
     }
 
     /// Whether a leader answers a consistent query within some time.
