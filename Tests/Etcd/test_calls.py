@@ -4,6 +4,7 @@ import contextlib
 import re
 import struct
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from grpc_client import PING, WINDOW, Connection, decode, encode
 from hosts import ROOT, FlotillaHosts, run, until
@@ -34,6 +35,15 @@ class CallTests(unittest.TestCase):
             for answer in (self.client.call("kv/range", **request), inner):
                 self.assertEqual([plain(pair["key"]) for pair in answer["kvs"]], expected)
                 self.assertEqual((answer["count"], "more" in answer), ("12000", expected != keys))
+
+    def test_the_count_of_a_cut_range_is_of_its_revision(self):
+        writer, first = self.hosts.client(), self.client.put("growing/")
+        with ThreadPoolExecutor(1) as pool:
+            puts = [pool.submit(writer.put, f"growing/{number}") for number in range(500)]
+            answers = [self.client.call("kv/range", **prefix("growing/"), limit=1) for _ in puts]
+        made = [first, *(put.result() for put in puts)]
+        for answer in answers:
+            self.assertEqual(int(answer["count"]), sum(each <= revision(answer) for each in made))
 
     def test_progress_follows_all_earlier_events(self):
         """etcd-io/etcd 15220."""

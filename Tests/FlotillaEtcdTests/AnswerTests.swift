@@ -17,6 +17,12 @@ struct AnswerTests {
             revision: revision, lifetime: .forever)
     }
 
+    private func reply(with items: [Tree.Item]) -> ByteBuffer {
+        var bytes = ByteBuffer()
+        Tree.Reply(revision: 9, compactedRevision: 0, outcome: .page(Tree.Page(items: items))).encode(into: &bytes)
+        return bytes
+    }
+
     private func add(
         _ puts: [(Int64, UInt32)], next: (Int64, UInt32), bytes: Int = 1, to events: inout WatchMessageBuilder
     ) throws -> [WatchResponse] {
@@ -77,12 +83,42 @@ struct AnswerTests {
         #expect(try Encoded(buffer: writer.bytes) == expected.encoded())
     }
 
+    @Test(arguments: [(0, 9), (4, 4)] as [(Int64, Int64)])
+    func `an early count holds only if it is whole, and only for its revision`(asked: Int64, counted: Int64) throws {
+        #expect(EarlyCount(for: Tree.Read(Tree.KeyRange(prefix: []), at: asked)) == nil)
+        let count = try #require(EarlyCount(for: Tree.Read(Tree.KeyRange(prefix: []), at: asked, limit: 3)))
+        var page = Tree.Page(count: 7, next: Tree.Key("k"))
+        count.note(Tree.Reply(revision: 9, compactedRevision: 0, outcome: .page(page)))
+        #expect(count.keys(at: counted) == nil)
+        page.next = nil
+        count.note(Tree.Reply(revision: 9, compactedRevision: 0, outcome: .page(page)))
+        #expect([counted - 1, counted, counted + 1].map { count.keys(at: $0) } == [nil, 7, nil])
+    }
+
+    @Test func `encoded items make the same pairs as decoded ones, and are refused if they are cut off`() throws {
+        let lifetimes: [Tree.Lifetime] = [.whileExists("/owner"), .seconds(5), .lease(Tree.Lease(id: -3)), .forever]
+        let items = lifetimes.map {
+            Tree.Item(
+                key: Tree.Key("key"), value: ByteBuffer(string: "value"), version: 2, createRevision: 3, revision: 4,
+                lifetime: $0)
+        }
+        let bytes = reply(with: items)
+        var (encoded, decoded) = (AnswerWriter(), AnswerWriter())
+        try encoded.write(pairs: 3, of: Tree.LazyReply(bytes))
+        decoded.write(pairs: items.prefix(3))
+        #expect(encoded.bytes == decoded.bytes)
+        for length in 0..<bytes.readableBytes {
+            let cut = try #require(bytes.getSlice(at: 0, length: length))
+            #expect(throws: WireError.self) { try Tree.LazyReply(cut) }
+        }
+    }
+
     @Test func `a sorted range with a limit keeps only the best of its pages`() throws {
         var read = Tree.Read(Tree.KeyRange(prefix: []), limit: 3)
         read.order = Tree.Order(by: .revision, isDescending: true)
         var pairs = RangePairs(for: read)
         for number in 100..<200 {
-            pairs.add(Tree.Page(items: [item("\(number)", revision: Int64(number % 50))]))
+            try pairs.add(Tree.LazyReply(reply(with: [item("\(number)", revision: Int64(number % 50))])))
             #expect(pairs.byteCount < 1_000)
         }
         let response = try RangeResponse(

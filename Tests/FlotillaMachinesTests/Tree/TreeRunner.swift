@@ -55,7 +55,7 @@ final class TreeRunner {
         _ = try tree.answerQuery(encoded(query), at: context, into: &bytes)
         let reply = try Tree.Reply(wholePiece: bytes)
         // Pages are written and read without copies too.
-        let isSame = try reply == tree.answer(query, at: context) && reply == Tree.Reply(sharing: bytes)
+        let isSame = try reply == tree.answer(query, at: context) && reply == Tree.LazyReply(bytes).whole()
         #expect(isSame)
         return reply
     }

@@ -45,6 +45,11 @@ struct TreeTransactionTests {
         #expect(try runner.pages(Tree.Read(.all)).count == 9)
     }
 
+    @Test func `a page ends with the key that fills 1 MiB of data`() throws {
+        for number in 1_000..<1_600 { try runner.put("\(number)", String(repeating: "x", count: 2_044)) }
+        #expect(try runner.pages(Tree.Read(.all)).map(\.count) == [512, 88])
+    }
+
     @Test func `filters and order come before the limit`() throws {
         for key in ["c", "a", "d", "b"] { try runner.put(key) }
         var read = Tree.Read(.all, limit: 2)

@@ -55,6 +55,7 @@ extension Tree {
                     read.createRevisions.contains(record.header.createRevision)
                 else { return true }
                 budget.bytes -= (hasValues ? record.byteCount : record.keyByteCount) - newest.keyByteCount
+                budget.noteListedKey()
                 found.append(record)
                 if let offset = read.branchOffset { seek = record.key.endOfSubtree(at: offset) }
                 return seek == nil && found.count <= limit

@@ -92,20 +92,28 @@ struct AnswerWriter {
         for item in items { write(item, as: 2) }
     }
 
+    mutating func write(pairs count: Int, of reply: Tree.LazyReply) throws {
+        // A pair is usually shorter than its item. The rest is for the header.
+        bytes.reserveCapacity(minimumWritableBytes: reply.itemByteCount + 128)
+        try reply.visitItems(first: count) { write($0, as: 2) }
+    }
+
     mutating func writeRangeEnd(hasMore: Bool, count: Int) {
         write(hasMore ? 1 : 0, as: 3)
         write(Int64(count), as: 4)
     }
 
-    mutating func write(_ item: Tree.Item, as field: UInt8) {
+    mutating func write(_ item: Tree.Item, as field: UInt8) { item.lend { write($0, as: field) } }
+
+    private mutating func write(_ item: Tree.BorrowedItem, as field: UInt8) {
         let length = item.pairLength
         append(atMost: length) { fields in
             fields.begin(field, length: length)
-            item.key.bytes.withUnsafeBytes { fields.add($0, as: 1) }
+            fields.add(item.key, as: 1)
             fields.add(item.createRevision, as: 2)
             fields.add(item.revision, as: 3)
             fields.add(item.version, as: 4)
-            item.value.withUnsafeReadableBytes { fields.add($0, as: 5) }
+            fields.add(item.value, as: 5)
             fields.add(item.leaseID, as: 6)
         }
     }
@@ -145,10 +153,12 @@ extension ResponseHeader {
 }
 
 extension Tree.Item {
-    fileprivate var leaseID: Int64 { if case .lease(let lease) = lifetime { lease.id } else { 0 } }
+    fileprivate var pairLength: Int { lend { $0.pairLength } }
+}
 
+extension Tree.BorrowedItem {
     fileprivate var pairLength: Int {
-        ProtobufFields.size(ofLength: key.bytes.count) + ProtobufFields.size(ofLength: value.readableBytes)
+        ProtobufFields.size(ofLength: key.count) + ProtobufFields.size(ofLength: value.count)
             + ProtobufFields.size(of: (createRevision, revision, version, leaseID))
     }
 }

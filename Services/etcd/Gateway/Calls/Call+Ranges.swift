@@ -47,26 +47,29 @@ extension Call {
         var pairs = RangePairs(for: read)
         var (next, header, count, reserved) = (pairs.firstRead, header, 0, 0)
         var isFirst = true
+        let early = mayBeStale ? nil : EarlyCount(for: read)
         defer { memory.remove(reserved) }
         while true {
-            let reply =
+            let answer =
                 try await exchange(&isFirst, with: false) || mayBeStale
-                ? link.ask(.page(next), mayBeStale: mayBeStale).answer : link.readPast(next)
+                ? link.ask(.page(next), mayBeStale: mayBeStale, beside: early) : link.readPast(next)
+            let reply = answer.reply.withoutItems
             let page = try reply.outcome.asPage()
             if page.next != nil, !hasTurn, !caller.tenant.meter.isNearlyEmpty { throw NeedsTurn() }
             let first = header ?? link.header(at: reply.revision)
             header = first
             if next.revision <= 0 { next.revision = reply.revision }
             count += page.count
-            pairs.add(page)
+            try pairs.add(answer.reply)
             try memory.add(pairs.byteCount - reserved)
             reserved = pairs.byteCount
             if let start = page.next, next.content == .count || !pairs.isComplete {
                 next.range.start = start
                 // One more item shows whether the limit cuts something off.
-                if next.limit > 0 { next.limit = max(1, next.limit - page.items.count) }
+                if next.limit > 0 { next.limit = max(1, next.limit - answer.reply.itemCount) }
             } else if next.content != .count, pairs.isComplete || read.hasFilters {
                 // The pages have not shown every key.
+                if let all = early?.keys(at: next.revision) { return pairs.finish(header: first, count: all) }
                 (next, count) = (Tree.Read(read.range, .count, at: next.revision), 0)
             } else {
                 return pairs.finish(header: first, count: count)

@@ -34,12 +34,13 @@ extension Call {
         // If no leader answers in time, any member does, and the status says so. The second query throws what lasts.
         let current = try? await link.ask(.status, timeout: .seconds(2))
         let result = if let current { current } else { try await link.ask(.status, mayBeStale: true) }
+        let revision = try result.answer.revision
         let status = try result.answer.status()
         let leader = link.members.gateways(announced: status.gateways).first {
             $0.home == result.source.leader?.node.description
         }
         return .with {
-            ($0.header, $0.leader) = (link.header(at: result.answer.revision), leader?.memberID ?? link.memberID)
+            ($0.header, $0.leader) = (link.header(at: revision), leader?.memberID ?? link.memberID)
             ($0.version, $0.storageVersion, $0.downgradeInfo) = (
                 EtcdVersion.server, EtcdVersion.cluster, EmptyRequest()
             )

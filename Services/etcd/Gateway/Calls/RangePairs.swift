@@ -26,13 +26,14 @@ struct RangePairs {
     /// Whether later pages can add nothing.
     var isComplete: Bool { isCut && read.order == nil }
 
-    mutating func add(_ page: Tree.Page) {
+    mutating func add(_ reply: Tree.LazyReply) throws {
+        let page = try reply.withoutItems.outcome.asPage()
         if page.isCut { isCut = true }
-        if page.next != nil, encodedCount == 0, page.items.count > 0, !read.hasFilters, read.order == nil {
+        if page.next != nil, encodedCount == 0, reply.itemCount > 0, !read.hasFilters, read.order == nil {
             writer.expectSeveralPages()
         }
-        guard let order = read.order else { return encode(page.items) }
-        for var item in page.items {
+        guard let order = read.order else { return try writer.write(pairs: admit(reply.itemCount), of: reply) }
+        for var item in try reply.whole().outcome.asPage().items {
             // Otherwise the value would keep its whole page in memory.
             item.value = item.value.withUnsafeReadableBytes { ByteBuffer(bytes: $0) }
             toSort.append(item)
@@ -45,11 +46,12 @@ struct RangePairs {
         bytesToSort = toSort.reduce(0) { $0 + $1.byteCount }
     }
 
-    private mutating func encode(_ items: [Tree.Item]) {
-        let kept = items.prefix(read.limit > 0 ? read.limit - encodedCount : .max)
-        if kept.count < items.count { isCut = true }
-        encodedCount += kept.count
-        writer.write(pairs: kept)
+    /// - Returns: how many of these pairs the limit allows.
+    private mutating func admit(_ count: Int) -> Int {
+        let kept = read.limit > 0 ? min(count, read.limit - encodedCount) : count
+        if kept < count { isCut = true }
+        encodedCount += kept
+        return kept
     }
 
     /// - Parameter count: all keys of the range.
@@ -57,7 +59,8 @@ struct RangePairs {
         if let order = read.order {
             toSort.sort(by: order.areInOrder)
             for position in toSort.indices where read.content == .keys { toSort[position].value.clear() }
-            encode(toSort)
+            let kept = admit(toSort.count)
+            writer.write(pairs: toSort.prefix(kept))
         }
         writer.write(header)
         writer.writeRangeEnd(hasMore: isCut, count: count)

@@ -6,7 +6,14 @@ import Synchronization
 /// One cluster, and the newest state that this gateway has shown of it. A restored cluster gets a new link.
 final class StoreLink: Sendable {
     /// A reply of the tree, and the state that it is from. The values of a page share the memory of all of it.
-    typealias Answer = (answer: Tree.Reply, source: RawResult)
+    struct Answer {
+        let reply: Tree.LazyReply
+        let source: RawResult
+
+        init(_ source: RawResult) throws { (reply, self.source) = (try Tree.LazyReply(source.reply), source) }
+
+        var answer: Tree.Reply { get throws { try reply.whole() } }
+    }
 
     private struct Seen {
         var index = LogIndex.zero
@@ -65,30 +72,33 @@ final class StoreLink: Sendable {
     }
 
     /// - Parameter mayBeStale: whether any member may answer that has all that this gateway has shown.
+    /// - Parameter count: it goes to the leader right before the query, in the same turn.
     /// - Throws: also the tree's refusal.
     func ask(
-        _ query: Tree.Query, mayBeStale: Bool = false, timeout: TimeAmount = RequestLimits.time
+        _ query: Tree.Query, mayBeStale: Bool = false, timeout: TimeAmount = RequestLimits.time,
+        beside count: EarlyCount? = nil
     ) async throws -> Answer {
         let mayScan = query.mayScan
         if mayBeStale,
             let local = try await (mayScan ? staleScans : nil).take(within: timeout, { await askAnyMember(query) })
         {
-            try accept(local.answer, local.source.index, local.source.term)
-            return local
+            return try note(local)
         }
         let result = try await (mayScan ? scans : nil).take(within: timeout) {
-            try await StoreRequest(query, to: self, timeout: timeout).outcome().get()
+            count?.send(to: self)
+            defer { count?.cancel() }
+            return try await StoreRequest(query, to: self, timeout: timeout).outcome().get()
         }
-        return (try accept(.success(result)), result)
+        return try note(Answer(result))
     }
 
     /// Reads at a revision that this gateway has seen. The past is the same everywhere, so the leader need not confirm that it leads.
-    func readPast(_ read: Tree.Read) async throws -> Tree.Reply {
+    func readPast(_ read: Tree.Read) async throws -> Answer {
         let entry = AppliedEntry(index: seen.withLock { $0.index })
-        return try accept(
-            await scans.take(within: Duration(RequestLimits.time)) {
-                await StoreRequest(.page(read), to: self, .leader, after: entry).outcome()
-            })
+        let result = try await scans.take(within: Duration(RequestLimits.time)) {
+            try await StoreRequest(.page(read), to: self, .leader, after: entry).outcome().get()
+        }
+        return try note(Answer(result))
     }
 
     /// - Returns: `nil` if the member is behind or silent. The leader is asked then.
@@ -98,8 +108,8 @@ final class StoreLink: Sendable {
             let result = try await StoreRequest(
                 query, to: self, .local, after: AppliedEntry(index: seen.index), timeout: .milliseconds(800)
             ).outcome().get()
-            let reply = try Tree.Reply(sharing: result.reply)
-            return reply.revision >= seen.revision ? (reply, result) : nil
+            let answer = try Answer(result)
+            return answer.reply.withoutItems.revision >= seen.revision ? answer : nil
         } catch {
             if (error as? FlotillaError)?.code == .timeout { tree.avoidLaggingMember() }
             // An error that lasts comes again from the leader.
@@ -112,13 +122,11 @@ final class StoreLink: Sendable {
     /// - Throws: also the tree's refusal.
     func accept(_ outcome: Result<RawResult, any Error>) throws -> Tree.Reply {
         if case .failure(let error as FlotillaError) = outcome, error.code == .noRoom { alarm.noteRefusalOfNodes() }
-        let result = try outcome.get()
-        let reply = try Tree.Reply(sharing: result.reply)
-        try accept(reply, result.index, result.term)
-        return reply
+        return try note(Answer(outcome.get())).answer
     }
 
-    private func accept(_ reply: Tree.Reply, _ index: LogIndex, _ term: Term) throws {
+    private func note(_ answer: Answer) throws -> Answer {
+        let (reply, index, term) = (answer.reply.withoutItems, answer.source.index, answer.source.term)
         seen.withLock { seen in
             seen.revision = max(seen.revision, reply.revision)
             // After a shrink, a later term may have a lower index.
@@ -127,6 +135,7 @@ final class StoreLink: Sendable {
             seen.index = index
         }
         if case .refused(let refusal) = reply.outcome { throw refusal }
+        return answer
     }
 }
 

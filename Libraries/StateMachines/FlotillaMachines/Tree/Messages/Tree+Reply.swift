@@ -77,31 +77,17 @@ extension Tree.Reply: WireCodable {
     }
 }
 
-/// Pages are long, so they can be written and read without a copy of each value.
+/// Pages are long, so they can be written without a copy of each value.
 extension Tree.Reply {
     /// Writes what comes before the items, if the outcome is a page.
     func encodePageHead(itemCount: Int, into buffer: inout ByteBuffer) {
         buffer.writeMultipleIntegers(
             revision, compactedRevision, Tree.Outcome.pageTag, UInt32(itemCount), endianness: .little)
     }
-
-    /// Reads a reply. Each value of a page keeps all these bytes in memory.
-    package init(sharing bytes: ByteBuffer) throws(WireError) {
-        var reader = WireReader(bytes)
-        self.init(revision: try reader.counter(), compactedRevision: try reader.counter(), outcome: .done)
-        var page = reader
-        if try page.tag() == Tree.Outcome.pageTag {
-            var items: [Tree.Item] = []
-            for _ in 0..<(try page.integer(as: UInt32.self)) { items.append(try Tree.Item(sharing: &page)) }
-            outcome = .page(try Tree.Page(items: items, restFrom: &page))
-        } else {
-            outcome = try Tree.Outcome(from: &reader)
-        }
-    }
 }
 
 extension Tree.Outcome: WireCodable {
-    fileprivate static let pageTag: UInt8 = 4
+    static let pageTag: UInt8 = 4
 
     public func encode(into buffer: inout ByteBuffer) {
         switch self {

@@ -2,9 +2,11 @@
 struct TreeBudget {
     var records = Tree.Limits.readRecords
     var bytes = Tree.Limits.readBytes
+    /// How many listed keys may still count without the overhead of their records.
+    var keysWithoutOverhead = 0
 
-    /// The budget of one page of a long answer.
-    static var page: TreeBudget { TreeBudget(bytes: 1 << 20) }
+    /// The budget of one page of a long answer. A thousand keys with 1 MiB of data fit, so they need one round trip.
+    static var page: TreeBudget { TreeBudget(bytes: 1 << 20, keysWithoutOverhead: 1_000) }
 
     var isSpent: Bool { records <= 0 || bytes <= 0 }
     var isExceeded: Bool { records < 0 || bytes < 0 }
@@ -13,6 +15,13 @@ struct TreeBudget {
     mutating func spend(bytes count: Int) {
         records -= 1
         bytes -= count
+    }
+
+    /// Notes that a record, which has been counted, goes into the answer.
+    mutating func noteListedKey() {
+        guard keysWithoutOverhead > 0 else { return }
+        keysWithoutOverhead -= 1
+        bytes += TreeRecord.overheadBytes
     }
 
     static var refusal: Tree.Refusal {

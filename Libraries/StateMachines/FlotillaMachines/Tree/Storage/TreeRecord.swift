@@ -74,9 +74,10 @@ struct TreeRecord: @unchecked Sendable {
     var owner: Tree.Key { withBytes(header.valueEnd..<header.ownerEnd) { Tree.Key(Array($0)) } }
 
     /// About how much memory it takes, with its places in the indexes.
-    var byteCount: Int { Int(header.ownerEnd) + 144 }
+    var byteCount: Int { Int(header.ownerEnd) + Self.overheadBytes }
     /// The same without the value.
     var keyByteCount: Int { byteCount - Int(header.valueEnd - header.keyEnd) }
+    static var overheadBytes: Int { 144 }
 
     func compareKey(to key: Tree.Key) -> Int { compare(0..<header.keyEnd, to: key) }
     func compareOwner(to key: Tree.Key) -> Int { compare(header.valueEnd..<header.ownerEnd, to: key) }

@@ -1,0 +1,59 @@
+import FlotillaWire
+import NIOCore
+
+extension Tree {
+    /// An item whose key and value are valid only within the closure that gets it.
+    package struct BorrowedItem {
+        package let key: UnsafeRawBufferPointer
+        package let value: UnsafeRawBufferPointer
+        package let version: Int64
+        package let createRevision: Int64
+        package let revision: Int64
+        /// 0 for any lifetime but a lease.
+        package private(set) var leaseID: Int64 = 0
+    }
+}
+
+extension Tree.BorrowedItem {
+    /// Reads what `Tree.Item` writes.
+    init(from rest: inout UnsafeRawBufferPointer) throws(WireError) {
+        (key, value) = try (rest.takeBlock(), rest.takeBlock())
+        (version, createRevision, revision) = try (rest.takeInteger(), rest.takeInteger(), rest.takeInteger())
+        switch try rest.takeInteger() as UInt8 {
+        case 0: break
+        case 1: leaseID = try rest.takeInteger()
+        case 2: _ = try rest.takeInteger() as Int64
+        case 3: _ = try rest.takeBlock()
+        case let tag: throw WireError(unknown: Tree.Lifetime.self, tag)
+        }
+    }
+
+    fileprivate init(_ item: Tree.Item, key: UnsafeRawBufferPointer, value: UnsafeRawBufferPointer) {
+        (self.key, self.value) = (key, value)
+        (version, createRevision, revision) = (item.version, item.createRevision, item.revision)
+        if case .lease(let lease) = item.lifetime { leaseID = lease.id }
+    }
+}
+
+extension Tree.Item {
+    package func lend<Value>(to body: (Tree.BorrowedItem) -> Value) -> Value {
+        key.bytes.withUnsafeBytes { key in
+            value.withUnsafeReadableBytes { body(Tree.BorrowedItem(self, key: key, value: $0)) }
+        }
+    }
+}
+
+extension UnsafeRawBufferPointer {
+    private mutating func take(_ length: Int) throws(WireError) -> Self {
+        guard length <= count else { throw WireError(.truncated, "an item of a page is cut off") }
+        let taken = Self(rebasing: self[..<length])
+        self = Self(rebasing: self[length...])
+        return taken
+    }
+
+    fileprivate mutating func takeInteger<Number: FixedWidthInteger & BitwiseCopyable>() throws(WireError) -> Number {
+        Number(littleEndian: try take(MemoryLayout<Number>.size).loadUnaligned(as: Number.self))
+    }
+
+    fileprivate mutating func takeBlock() throws(WireError) -> Self { try take(Int(takeInteger() as UInt32)) }
+}
