@@ -20,6 +20,7 @@ final class EarlyCount: Sendable {
         pending.withLock { $0 = request }
         request.start { [self] outcome in
             pending.withLock { $0 = nil }
+            // After a failure the range counts its keys itself, and reports an error that lasts.
             if let reply = try? link.accept(outcome) { note(reply) }
         }
     }
