@@ -142,6 +142,14 @@ import Testing
         #expect(follower.core.lastIndex == leader.server.core.lastIndex)
     }
 
+    @Test func `a follower asks for commands as soon as its flush has freed memory`() async throws {
+        await put(25)
+        let (last, flushed) = (follower.core.lastIndex, follower.storage.flushed)
+        files.disk(full).isFull.withLock { $0 = false }
+        try #require(await files.run { follower.storage.flushed > flushed })
+        #expect(follower.core.lastIndex > last)
+    }
+
     @Test func `a follower whose log has no room takes no commands`() async throws {
         fleet[full].status.diskFull = true
         fleet[full].kernel.walCompleted([], status: fleet[full].status)

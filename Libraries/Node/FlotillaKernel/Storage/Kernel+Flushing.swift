@@ -167,6 +167,7 @@ extension Kernel {
         let end = min(last, server.storage.truncatedFrom?.previous ?? last)
         server.storage.flushed = max(server.storage.flushed, end)
         releaseMemory(of: server)
+        requestHeldBackEntries(of: server)
         offerFlushedSnapshots(of: server)
     }
 
