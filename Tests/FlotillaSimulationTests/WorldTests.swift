@@ -1,7 +1,8 @@
 import FlotillaConsensus
 import FlotillaKernel
-import FlotillaSimulation
 import Testing
+
+@testable import FlotillaSimulation
 
 @Suite("A simulated world")
 struct WorldTests {
@@ -76,6 +77,19 @@ struct WorldTests {
         world.finish()
         #expect(violation?.rule == .liveness)
         #expect(violation?.text.contains("kv0") == true)
+    }
+
+    @Test func `has its clients leave a cluster that was given up, even if that lives on`() {
+        let world = World(Plan(seed: 1, options: options()))
+        defer { world.finish() }
+        world.begin()
+        #expect(world.awaitStart())
+        world.work()
+        #expect(world.advance(for: 1_000_000_000) { world.report.answers > 0 })
+        let answers = world.report.answers
+        world.rename(0, attempt: 1)
+        world.wait(1_000_000_000)
+        #expect(world.violation == nil && world.report.answers == answers)
     }
 
     @Test func `shrinks a plan that fails to the faults that matter`() {

@@ -311,6 +311,7 @@ package final class World {
     /// Gives a new name to a cluster that could not be formed under its old one.
     func rename(_ cluster: Int, attempt: Int) {
         clusterNames[cluster] = "\(plan.options.clusters[cluster].name)-\(attempt)"
+        for client in clients { client.leave(cluster) }
     }
 
     func noteDelivery(_ bytes: ByteBuffer, from: Int, to: Int) {

@@ -124,6 +124,13 @@ final class SimulatedClient: ClientConnectionOwner {
         endRound()
     }
 
+    /// Stops using a cluster whose start was given up. Members that have voted may still elect a leader, and its
+    /// answers would be checked against the cluster that takes its place.
+    func leave(_ abandoned: Int) {
+        routes[abandoned] = nil
+        if cluster == abandoned { impatient(roundNumber) }
+    }
+
     func endRound() {
         open.removeAll()
         locating = nil
