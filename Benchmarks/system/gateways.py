@@ -119,6 +119,8 @@ def neighbour(group: Group) -> Figures:
         else:
             quiet = stack.enter_context(EtcdHosts(parent=etcd.DATA)).client()
         quiet.put("key")
+        # The killed gateway may be named as the leader for a minute. The load waits for that, so the timing must too.
+        group.leader()
         busy, times = pool.submit(puts, 1_000, group), []
         while not busy.done():
             start = time.monotonic()
