@@ -5,7 +5,7 @@ import Testing
 
 /// Nodes and archivers go on with what those of a released version left.
 @Suite(.serialized) struct ReleasedDataTests {
-    static let releases = ["cce3636", "4a5ec97", "0712b7e"]
+    static let releases = ["cce3636", "4a5ec97", "0712b7e", "710bbee"]
 
     private func with(
         _ release: String, _ body: (ArchiverStage, ReleasedFleet.Contents) async throws -> Void
@@ -62,8 +62,9 @@ import Testing
         }
     }
 
-    @Test func `the tree and the locks of release 0.3 go on, also from its archive`() async throws {
-        try await with("0712b7e") { stage, contents in
+    @Test(arguments: releases.drop { $0 != "0712b7e" })
+    func `a released version's tree and locks keep working, also from its archive`(release: String) async throws {
+        try await with(release) { stage, contents in
             for name in ["etcd", "locks"] {
                 let restored = try await stage.restore(
                     "--from", name, "--to-index", "latest", "--cluster", "\(name)-back", "--members", "n1,n2,n3")

@@ -10,7 +10,7 @@ struct ReleasedFramesTests {
 
     @Test(
         "A released version's frames are read as they were meant, and written the same",
-        arguments: ["cce3636", "4a5ec97", "0712b7e"])
+        arguments: ["cce3636", "4a5ec97", "0712b7e", "710bbee"])
     func frames(release: String) throws {
         let file = Self.folder.appendingPathComponent("\(release)/frames.txt")
         let lines = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")

@@ -6,6 +6,7 @@ let package = Package(
     platforms: [.macOS(.v15)],
     dependencies: [
         .package(url: "https://flotilla.example/flotilla.git", from: "1.0.0"),
+        .package(url: "https://github.com/apple/swift-collections", from: "1.6.0"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
@@ -59,6 +60,16 @@ let package = Package(
             dependencies: [
                 .product(name: "FlotillaEmbedded", package: "flotilla"),
                 .product(name: "FlotillaFoundation", package: "flotilla"),
+                .product(name: "Logging", package: "swift-log"),
+            ]),
+        // Written for release 0.4.
+        .executableTarget(
+            name: "Bakery",
+            dependencies: [
+                .product(name: "FlotillaEmbedded", package: "flotilla"),
+                .product(name: "FlotillaFoundation", package: "flotilla"),
+                .product(name: "FlotillaResult", package: "flotilla"),
+                .product(name: "HashTreeCollections", package: "swift-collections"),
                 .product(name: "Logging", package: "swift-log"),
             ]),
     ]
