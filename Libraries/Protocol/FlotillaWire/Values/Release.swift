@@ -12,7 +12,7 @@ public struct Release: Comparable, Sendable, CustomStringConvertible {
     }
 
     /// The release of this code. Nodes of the first release can't tell theirs.
-    public static let current = Release(major: 0, minor: 4)
+    public static let current = Release(major: 0, minor: 5)
 
     public static func < (left: Release, right: Release) -> Bool {
         (left.major, left.minor) < (right.major, right.minor)
