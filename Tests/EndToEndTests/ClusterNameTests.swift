@@ -48,7 +48,7 @@ import Testing
             try await fleet.must("put precious yes --cluster c")
             try await fleet["n2"].killed()
             let second = try await startNamesake(on: "n1", in: fleet)
-            #expect(second.status == 0 && second.error.contains("did not say whether"), "\(second.error)")
+            #expect(second.status == 0 && second.error.contains("could not check these nodes"), "\(second.error)")
             let id = try #require(
                 try await fleet.command("cluster list --output json").output.firstMatch(of: /[0-9a-f]{32}/)
             ).0

@@ -86,10 +86,11 @@ import Testing
     @Test func `the command is ended when the lock is lost`() async throws {
         try await withLocks { cluster, programs in
             let holder = try await hold(
-                "trap 'echo was ended; exit 0' TERM; echo has it; while :; do sleep 0.1; done", in: cluster, programs)
+                "trap 'echo was terminated; exit 0' TERM; echo has it; while :; do sleep 0.1; done", in: cluster,
+                programs)
             try await cluster["n1"].killed()
             #expect(try await holder.ended() == 123)
-            #expect(holder.printed.contains("was ended") && holder.printed.contains("lock 'a' was lost"))
+            #expect(holder.printed.contains("was terminated") && holder.printed.contains("lock 'a' was lost"))
         }
     }
 
@@ -179,7 +180,9 @@ import Testing
     @Test func `without a cluster the error names those that have locks`() async throws {
         try await withLocks { cluster, _ in
             let ran = try await flotilla("lock", "a", "--", "true", endpoints: cluster.endpointList)
-            #expect(ran.status == 125 && ran.error.hasSuffix("These run the machine 'locks': locks\n"), "\(ran.error)")
+            #expect(
+                ran.status == 125 && ran.error.hasSuffix("These clusters run the state machine 'locks': locks\n"),
+                "\(ran.error)")
         }
     }
 

@@ -22,7 +22,7 @@ import Testing
             }
             let keyed = try await queue("queue", "enqueue", "four", "--key", "k")
             let again = try await queue("queue", "enqueue", "five", "--key", "k")
-            #expect(keyed.output == "4\n" && again.output == "4\n" && again.error.contains("there already"))
+            #expect(keyed.output == "4\n" && again.output == "4\n" && again.error.contains("already enqueued"))
             let taken = try await queue("queue", "consume", "--count", "2")
             #expect(taken.output == "1\tone\n2\ttwo\n", "\(taken.error)")
             // The command has ended, and with it its session: what it held is there again.

@@ -73,7 +73,8 @@ import Testing
             try await fleet.must("cluster start kv --members n1,n2,n3")
             try await fleet.must("transfer-leadership \(try await fleet.must("leader").contains("n1") ? "n2" : "n1")")
             try await fleet.must("put colour red")
-            #expect(try await fleet.command("server shrink kv@n1 --yes").error.contains("leads the cluster"))
+            #expect(
+                try await fleet.command("server shrink kv@n1 --yes").error.contains("is the leader of the cluster"))
             for name in ["n2", "n3"] { try await fleet[name].killed() }
             try await fleet.must("server shrink kv@n1 --yes")
             try await fleet.must("put colour green")

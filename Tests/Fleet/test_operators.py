@@ -39,7 +39,7 @@ class OperatorTests(unittest.TestCase):
         with Nodes() as fleet:
             for name in ("kv", "store"):
                 fleet.create(name, "--members n1,n2,n3")
-            self.assertIn("store is left as it is", fleet.flotilla("cluster resize --all 2>&1"))
+            self.assertIn("store was skipped", fleet.flotilla("cluster resize --all 2>&1"))
             self.assertEqual([each["managed"] for each in fleet.json("cluster list")], [True, False])
 
     def test_no_node_may_stop_beside_a_drained_one(self):

@@ -56,13 +56,13 @@ class RunbookTests(unittest.TestCase):
         fleet.restart("n1")
         fleet.wait_for("n1")
         fleet.replace_disks("n2", "n3")
-        until("the list admits its gap", lambda: "may be missing" in fleet.flotilla("cluster list 2>&1"))
+        until("the list admits its gap", lambda: "could not check" in fleet.flotilla("cluster list 2>&1"))
         # A readiness probe asks after each command.
         probe = "\nflotilla node ready n2 --timeout 1 >/dev/null || true\n"
         script = commands("A lost majority").replace("\n", probe)
         self.assertIn("would be alone: kv@n1\nwould be alone: tree@n1\n", fleet.shell(script))
         self.assertEqual([fleet.voters("kv"), fleet.voters("tree")], [ALL, ALL])
-        until("the catalogue is renewed", lambda: "may be missing" not in fleet.flotilla("cluster list 2>&1"))
+        until("the catalogue is renewed", lambda: "could not check" not in fleet.flotilla("cluster list 2>&1"))
         for command in ("cluster list", "node status", "server shrink --all"):
             self.assertIn("(flotilla cluster forget): gone\n", fleet.flotilla(f"{command} 2>&1"))
         self.assertRegex(fleet.flotilla("history --cluster tree"), r"revision=\d{16}")

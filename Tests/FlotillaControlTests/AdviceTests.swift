@@ -41,7 +41,8 @@ struct AdviceTests {
             let unknown = await fleet.run("get", "a")
             #expect(unknown.exitCode == 1 && unknown.errors.hasPrefix("flotilla: unknown_cluster"), "\(unknown)")
             #expect(
-                unknown.errors.hasSuffix("Without --cluster the cluster is kv. These run the machine 'kv': store\n"))
+                unknown.errors.hasSuffix(
+                    "Without --cluster the cluster is kv. These clusters run the state machine 'kv': store\n"))
             #expect(await !fleet.run("get", "a", "--cluster", "kv").errors.contains("Without --cluster"))
         }
         try await PretendedFleet.with(1, ["kv": [1]]) { fleet in
@@ -60,7 +61,7 @@ struct AdviceTests {
         "The help of a command that loses data says so, or how to get it back",
         arguments: [
             (["server", "shrink"], "Acknowledged writes may be lost"),
-            (["server", "shrink"], "The missing disks must never start again"),
+            (["server", "shrink"], "Never reuse the data directories of the failed nodes"),
             (["store", "reset"], "flotilla-archiver restore --discarded"),
             (["member", "remove"], "flotilla-archiver restore --discarded"),
         ])
@@ -71,10 +72,10 @@ struct AdviceTests {
     }
 
     private static let advice = """
-        If this lasts, a majority of the members may be down. Start their nodes, with the right disks mounted.
-        If they run, check the network between them.
-        Only if those disks are lost for good, use `flotilla server shrink`.
-        It may lose acknowledged writes, and the missing disks must never start again.
+        If this persists, a majority of the members may be down. Start their nodes with the correct data directories.
+        If the nodes are running, check the network between them.
+        Use `flotilla server shrink` only if those data directories are permanently lost.
+        Shrinking may lose acknowledged writes, and the lost data directories must never be used again.
 
         """
 }

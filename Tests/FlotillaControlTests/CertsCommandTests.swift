@@ -72,7 +72,7 @@ import X509
         #expect(FileManager.default.createFile(atPath: folder.path, contents: nil))
         let ran = await flotilla("certs", "create", folder.path, "--node", "n1")
         #expect(ran.exitCode == 2)
-        #expect(ran.errors == "flotilla: \(folder.path)/authority can't be made: Not a directory\n")
+        #expect(ran.errors == "flotilla: \(folder.path)/authority can't be created: Not a directory\n")
     }
 
     @Test func `certificates that can't be used are named before anything is asked`() async throws {
@@ -161,7 +161,7 @@ import X509
             try folder.put(content, "authority/\(file)")
             let ran = await flotilla(create)
             #expect(
-                ran.exitCode == 0 && ran.errors.hasPrefix("flotilla: \(folder.path)/client/app2 was not named"),
+                ran.exitCode == 0 && ran.errors.hasPrefix("flotilla: \(folder.path)/client/app2 was not updated"),
                 "\(ran)")
             #expect(ran.errors.contains(need), "\(ran)")
             for path in [folder.path, "\(folder.path)/client/app2"] {

@@ -51,7 +51,7 @@ struct ClusterCommandTests {
                 #expect(await start("--machine", "queue", "--set", nonsense).exitCode == 2, "\(nonsense)")
             }
             let other = await start("--set", "deliveries-max=3")
-            #expect(other.exitCode == 2 && other.errors.contains("only a queue"), "\(other)")
+            #expect(other.exitCode == 2 && other.errors.contains("only to a queue"), "\(other)")
             #expect(node.received.count { if case .request(.startCluster) = $0 { true } else { false } } == 1)
         }
     }

@@ -42,7 +42,7 @@ struct ExportTests {
             _ = await flotilla("put", "a", "1", "--endpoints", endpoint)
             let refused = await flotilla("export", file.path, "--endpoints", endpoint)
             #expect(refused.exitCode == 1)
-            #expect(refused.errors.contains("is there already"))
+            #expect(refused.errors.contains("already exists"))
             let kept = try String(contentsOfFile: file.path, encoding: .utf8)
             #expect(kept == "mine")
             for arguments in [[file.path, "--overwrite"], [empty.path]] {

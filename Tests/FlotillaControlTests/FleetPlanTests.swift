@@ -79,7 +79,8 @@ import Testing
     @Test func `the survivor with the later term is the better one, though its log is shorter`() throws {
         let (deposed, later) = (try survivor("n1", term: 1, index: 13_318), try survivor("n2", term: 2, index: 9_226))
         #expect(
-            Survivors(chosen: deposed, among: [deposed, later]).objection?.hasPrefix("c@n2 has the later log") == true)
+            Survivors(chosen: deposed, among: [deposed, later]).objection?
+                .hasPrefix("c@n2 has a more recent Raft log") == true)
         #expect(Survivors(chosen: later, among: [deposed, later]).objection == nil)
     }
 
@@ -88,16 +89,17 @@ import Testing
         let member = try survivor("n4", term: 2, index: 9, members: [2, 3, 4])
         #expect(Survivors(chosen: member, among: [removed, member]).objection == nil)
         #expect(
-            Survivors(chosen: removed, among: [removed, member]).objection?.hasPrefix("c@n4 has the later") == true)
+            Survivors(chosen: removed, among: [removed, member]).objection?
+                .hasPrefix("c@n4 has a more recent Raft log") == true)
     }
 
     @Test func `a cluster that can go on is not shrunk`() throws {
         let all = try ["n1", "n2", "n3"].map {
             try survivor($0, $0 == "n3" ? "stopped" : "follower", term: 1, index: 5)
         }
-        #expect(Survivors(chosen: all[0], among: all).objection?.hasPrefix("a majority answers") == true)
+        #expect(Survivors(chosen: all[0], among: all).objection?.hasPrefix("a majority is reachable") == true)
         let leader = try survivor("n4", "leader", term: 1, index: 5)
-        #expect(Survivors(chosen: all[0], among: [all[0], leader]).objection == "c@n4 leads the cluster")
+        #expect(Survivors(chosen: all[0], among: [all[0], leader]).objection == "c@n4 is the leader of the cluster")
         #expect(
             Survivors(chosen: all[0], among: [all[0], all[1], try survivor("n5", "lost", term: 0, index: 0)]).objection
                 == nil)

@@ -128,7 +128,7 @@ struct KeyValueCommandTests {
         try await withNode(machine: "counter", { $0.leadsCounter() }) { endpoint, node in
             let ran = await flotilla("put", "a", "b", "--endpoints", endpoint)
             #expect(ran.exitCode == 1)
-            #expect(ran.errors.contains("runs the machine 'counter'"))
+            #expect(ran.errors.contains("runs the state machine 'counter'"))
             #expect(node.commands.isEmpty)
         }
     }

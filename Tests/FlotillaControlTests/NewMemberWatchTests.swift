@@ -35,7 +35,7 @@ import Testing
         #expect(try await trouble([1: "halted", 3: "promotable"])?.hasPrefix("the leader kv@n1 is halted") == true)
     }
 
-    @Test(arguments: ["halted": "kv@n3 is halted", "stopped": "kv@n3 is stopped", "lost": "node n3 has not taken"])
+    @Test(arguments: ["halted": "kv@n3 is halted", "stopped": "kv@n3 is stopped", "lost": "node n3 has not started"])
     func `a member that does not run gets nowhere`(state: String, reason: String) async throws {
         #expect(try await trouble([3: state])?.hasPrefix(reason) == true)
     }

@@ -70,7 +70,7 @@ import Testing
         }
         try await PretendedFleet.with(1, ["alone": [1]]) { fleet in
             let ran = await fleet.run("node", "drain", "n1")
-            #expect(ran.exitCode == 1 && ran.errors.contains("n1 still leads 1 cluster: alone"), "\(ran)")
+            #expect(ran.exitCode == 1 && ran.errors.contains("n1 is still the leader of 1 cluster: alone"), "\(ran)")
         }
     }
 
@@ -80,7 +80,8 @@ import Testing
             // Longer than this test may take.
             let ran = await fleet.run("node", "drain", "n1", "--timeout", "600")
             #expect(ran.exitCode == 1 && ran.output == "moved 1 leader away from n1\n", "\(ran)")
-            #expect(ran.errors.contains("still leads 1 cluster: a (client/app may not administer it)"), "\(ran)")
+            #expect(
+                ran.errors.contains("still the leader of 1 cluster: a (client/app may not administer it)"), "\(ran)")
             #expect(fleet.requests.count { if case .transferLeadership = $0 { true } else { false } } == 2)
         }
     }
@@ -137,7 +138,7 @@ import Testing
             #expect(fleet.requests.count { if case .controlServer(_, .delete, _) = $0 { true } else { false } } == 2)
             #expect(await fleet.run("node", "decommission", "n3", "--to", "n9").exitCode == 4)
             let own = await fleet.run("node", "decommission", "n2", "--to", "n2")
-            #expect(own.exitCode == 2 && own.errors.contains("only the node that is to leave"), "\(own)")
+            #expect(own.exitCode == 2 && own.errors.contains("must include a node other than"), "\(own)")
         }
     }
 
@@ -146,7 +147,9 @@ import Testing
         try await PretendedFleet.with(4, ["grown": [1, 2, 3], "three": [1, 2, 3]]) { fleet in
             fleet.change("grown") { $0.members.append(fleet.nodes[3].name) }
             let ran = await fleet.run("node", "decommission", "n3", "--to", "n4")
-            #expect(ran.exitCode == 3 && ran.errors.contains("grown: it has a member on each node"), "\(ran)")
+            #expect(
+                ran.exitCode == 3 && ran.errors.contains("grown: the cluster already has a member on every eligible"),
+                "\(ran)")
             #expect(fleet.members == ["grown": "n1* n2 n3 n4", "three": "n1* n2 n4"])
             #expect(!ran.output.contains("has no members"))
         }

@@ -35,7 +35,7 @@ struct QueueCommandTests {
             // What is no dead letter is left alone, and the rest is done.
             for command in ["revive", "drop"] {
                 let ran = await run(command, "4")
-                #expect(ran.exitCode == 1 && ran.errors.contains("some of these are no dead letters"))
+                #expect(ran.exitCode == 1 && ran.errors.contains("some of these IDs are not dead letters"))
             }
             #expect(await run("drop", "3", "4").exitCode == 1)
             #expect(await run("dead").output == "")

@@ -37,7 +37,7 @@ import Testing
 
     @Test(arguments: [
         ("--cluster a delete k --cluster b", "--cluster is given more than once"),
-        ("snapshot a --cluster b", "two clusters are named"),
+        ("snapshot a --cluster b", "name different clusters"),
         ("store reset --cluster orders", "--cluster names orders, but the store is"),
         ("cluster start q --machine queue --set bytes-max=1000 --set bytes-max=2000", "one setting two values"),
         ("cluster start q --machine queue --set deliveries-max=4294967296", "at most 4294967295"),

@@ -17,7 +17,7 @@ package struct CaughtSignal: Sendable {
         let pipe = supervisor_catch_signals()
         guard pipe >= 0 else {
             throw ControlFailure(
-                exitCode, "signals can't be caught: \(String(cString: strerror(errno)))")
+                exitCode, "can't install signal handlers: \(String(cString: strerror(errno)))")
         }
         return AsyncStream(bufferingPolicy: .bufferingOldest(16)) { signals in
             // The read blocks, so it gets a thread of its own.

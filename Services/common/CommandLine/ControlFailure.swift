@@ -53,10 +53,10 @@ package struct ControlFailure: Error, CustomStringConvertible {
 
     /// The harmless steps come first.
     private static let adviceWithoutLeader = """
-        If this lasts, a majority of the members may be down. Start their nodes, with the right disks mounted.
-        If they run, check the network between them.
-        Only if those disks are lost for good, use `flotilla server shrink`.
-        It may lose acknowledged writes, and the missing disks must never start again.
+        If this persists, a majority of the members may be down. Start their nodes with the correct data directories.
+        If the nodes are running, check the network between them.
+        Use `flotilla server shrink` only if those data directories are permanently lost.
+        Shrinking may lose acknowledged writes, and the lost data directories must never be used again.
         """
 
     package static func exitCode(_ code: FlotillaError.Code) -> Int32 {

@@ -12,7 +12,8 @@ package enum UnnamedFile {
         let descriptor = mkstemp(&template)
         guard descriptor >= 0 else {
             throw ControlFailure(
-                ControlFailure.refused, "can't make a file in \(directory): \(String(cString: strerror(errno)))")
+                ControlFailure.refused,
+                "can't create a temporary file in \(directory): \(String(cString: strerror(errno)))")
         }
         unlink(template)
         return descriptor

@@ -58,12 +58,20 @@ enum Arguments {
 struct FlotillaCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "flotilla",
-        abstract: "Starts, inspects and uses clusters of the multi-Raft system Flotilla.",
+        abstract: "Manages Flotilla's Raft clusters and nodes, and reads and writes their data.",
         discussion: """
-            Results go to standard output, everything else to standard error. Exit codes: 0 done; 1 the cluster said \
-            no (not found, rejected), or the doctor has found a problem; 2 bad usage; 3 timed out with the outcome \
-            unknown; 4 no leader or no connection, nothing was done; 5 the output is incomplete: a node did not answer, or it \
-            could not be written. 'lock' has codes of its own.
+            A node is a process that hosts members (replicas) of many clusters. A cluster is one Raft group. A fleet \
+            is all the nodes that work together.
+
+            Results go to standard output, and all other messages go to standard error.
+
+            Exit codes ('lock' has its own):
+            0: Success.
+            1: The request was rejected, the item was not found, or a check failed.
+            2: Invalid usage.
+            3: The outcome is unknown, or only part of the work was done.
+            4: No leader or no connection. Nothing was done.
+            5: Incomplete output: a node did not respond, or writing the output failed.
             """,
         version: "\(Release.current)",
         subcommands: [

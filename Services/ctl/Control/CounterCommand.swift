@@ -8,13 +8,13 @@ import FlotillaWire
 struct CounterCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "counter",
-        abstract: "Uses a cluster that counts. Its name must be given by --cluster; kv is the default here too.",
+        abstract: "Reads and changes a counter. Select the counter's cluster with --cluster.",
         subcommands: [Add.self, Get.self])
 
     struct Add: ControlCommand {
         static let configuration = CommandConfiguration(abstract: "Adds a number and prints the new value.")
 
-        @Argument(help: "The number; may be below zero.") var amount: Int64
+        @Argument(help: "The amount to add; may be negative.") var amount: Int64
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
@@ -32,7 +32,7 @@ struct CounterCommand: ParsableCommand {
     struct Get: ControlCommand {
         static let configuration = CommandConfiguration(abstract: "Prints the value.")
 
-        @Option(help: "How fresh the answer must be (default consistent).") var consistency: QueryConsistency?
+        @Option(help: "The consistency level of the read (default: consistent).") var consistency: QueryConsistency?
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {

@@ -13,7 +13,7 @@ extension GlobalOptions {
             throw ValidationError("\(option): \(error)")
         }
         guard !nodes.isEmpty, Set(nodes).count == nodes.count else {
-            throw ValidationError("\(option) '\(text)' names no node or the same one twice")
+            throw ValidationError("\(option) '\(text)' must list at least one node, without duplicates")
         }
         return nodes
     }

@@ -11,14 +11,15 @@ import NIOCore
 struct GlobalOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Nodes to connect to, separated by commas; FLOTILLA_ENDPOINTS otherwise, 127.0.0.1:7401 by default.",
+            "The nodes to connect to, separated by commas (default: FLOTILLA_ENDPOINTS, or 127.0.0.1:7401).",
             valueName: "host:port,…"))
     var endpoints: String?
 
     @Option(
         help: ArgumentHelp(
-            "The certificate to show (see 'flotilla certs'); FLOTILLA_CERTS_DIR otherwise. Connections are not encrypted "
-                + "without one.", valueName: "dir"))
+            "The directory with the client's TLS certificate (default: FLOTILLA_CERTS_DIR). Without a "
+                + "certificate, connections are not encrypted. See 'flotilla certs'.",
+            valueName: "dir"))
     var certsDir: String?
 
     @Option(
@@ -26,27 +27,28 @@ struct GlobalOptions: ParsableArguments {
         help: ArgumentHelp("How long the whole command may take (default: 5.0).", valueName: "seconds"))
     var givenTimeout: Double?
 
-    @Option(help: ArgumentHelp("How results are written: text or json.", valueName: "format"))
+    @Option(help: ArgumentHelp("The output format: text or json.", valueName: "format"))
     var output: OutputFormat = .text
 
     @Option(
         name: .customLong("cluster"),
-        help: ArgumentHelp("The cluster; kv by default, for every machine.", valueName: "name"))
+        help: ArgumentHelp("The cluster to use (default: kv).", valueName: "name"))
     var givenCluster: String?
 
     @Option(
         name: .customLong("id"),
-        help: ArgumentHelp("The cluster's identity, where several have its name (see 'cluster list').", valueName: "id")
+        help: ArgumentHelp(
+            "The cluster ID, if several clusters have the same name (see 'cluster list').", valueName: "id")
     )
     var givenID: String?
 
     func validate() throws {
         guard timeout > 0, timeout <= 86_400 else {
-            throw ValidationError("--timeout \(timeout): a number of seconds above 0 and up to a day is needed")
+            throw ValidationError("--timeout \(timeout): must be above 0 and at most 86400 seconds")
         }
         _ = try Self.named(cluster)
         if let endpoints { _ = try Self.addresses(endpoints) }
-        if let givenID, id == nil { throw ValidationError("--id \(givenID): 32 hexadecimal digits are needed") }
+        if let givenID, id == nil { throw ValidationError("--id \(givenID): must be 32 hexadecimal digits") }
     }
 
     /// The name of the selected cluster.
@@ -94,7 +96,7 @@ struct GlobalOptions: ParsableArguments {
             return [NodeAddress(host: "127.0.0.1", port: 7401)]
         }
         do { return try Self.addresses(text) } catch {
-            throw ControlFailure(ControlFailure.usage, "FLOTILLA_ENDPOINTS: '\(text)' is no list of host:port")
+            throw ControlFailure(ControlFailure.usage, "FLOTILLA_ENDPOINTS: '\(text)' is not a list of host:port")
         }
     }
 
@@ -193,7 +195,8 @@ struct GlobalOptions: ParsableArguments {
             if machines.contains(located.machine) { return located.machine }
             failure = ControlFailure(
                 ControlFailure.refused,
-                "cluster '\(cluster.name)' runs the machine '\(located.machine)'; this command needs '\(machine)'")
+                "cluster '\(cluster.name)' runs the state machine '\(located.machine)'; this command needs "
+                    + "'\(machine)'")
         } catch let error as FlotillaError where error.code == .unknownCluster && name == nil {
             failure = ControlFailure(await client.doubting(error, about: cluster.name))
         }
@@ -213,6 +216,6 @@ struct GlobalOptions: ParsableArguments {
             return "\(advice) To start one: flotilla cluster start NAME --machine \(machine)"
         }
         let list = fitting.prefix(10).joined(separator: " ") + (fitting.count > 10 ? " …" : "")
-        return "\(advice) These run the machine '\(machine)': \(list)"
+        return "\(advice) These clusters run the state machine '\(machine)': \(list)"
     }
 }

@@ -23,8 +23,8 @@ import Testing
     }
 
     @Test(arguments: [
-        ("key,value\na,1\nvalue,key\n2,b\n", 3, "names other columns"),
-        (String(repeating: "a,1\n", count: 40) + "key,value\nb,2\n", 41, "names other columns"),
+        ("key,value\na,1\nvalue,key\n2,b\n", 3, "header row with different columns"),
+        (String(repeating: "a,1\n", count: 40) + "key,value\nb,2\n", 41, "header row with different columns"),
         ("March,\nkey,value\na,1\nApril,\nkey,value\nb,2\n", 5, "may have a title above it"),
         ("sep=,\nkey,value\na,1\nsep=,\nkey,value\nb,2\n", 5, "may have a title above it"),
     ])

@@ -25,7 +25,7 @@ import Testing
         #expect(try lines("a\t1\rb\t2\n", piece: piece) == ["1:a=1\rb\t2"])
         #expect(try lines("a\t1\r2\r", piece: piece) == ["1:a=1\r2"])
         let finding = try #require(throws: FileFinding.self) { try lines("a\t1\rb\t2\r", piece: piece) }
-        #expect(finding.text.contains("--format tsv reads lines"))
+        #expect(finding.text.contains("--format tsv for lines"))
         #expect(try lines("a\t1\rb\t2\r\rc\t3", .tsv, piece: piece) == ["1:a=1", "2:b=2", "4:c=3"])
     }
 

@@ -20,18 +20,18 @@ import Testing
     }
 
     @Test(arguments: [
-        ("{\"key\":\"a\",\"value\":\"1\"}\n\n{\"key\":\"b\",\"value\":2}\n", 3, "'value' is no text"),
+        ("{\"key\":\"a\",\"value\":\"1\"}\n\n{\"key\":\"b\",\"value\":2}\n", 3, "'value' is not a string"),
         ("{\"key\":\"a\",\"value\":null}\n", 1, "the object has no 'value'"),
         ("{\"a\":\"1\",\"b\":\"2\"}\n", 1, "the object has no 'key'"),
-        ("{\"key\":\"a\",\"value\":\"1\",}x\n", 1, "is no JSON object"),
-        ("{\"key\":\"a\",\"value_base64\":\"%\"}\n", 1, "'value_base64' is no Base64"),
-        ("{\"key\":\"a\",\"value\":\"1}\n{\"key\":\"b\",\"value\":\"2\"}\n", 1, "a text has no closing quote"),
+        ("{\"key\":\"a\",\"value\":\"1\",}x\n", 1, "is not a JSON object"),
+        ("{\"key\":\"a\",\"value_base64\":\"%\"}\n", 1, "'value_base64' is not valid Base64"),
+        ("{\"key\":\"a\",\"value\":\"1}\n{\"key\":\"b\",\"value\":\"2\"}\n", 1, "a string has no closing quote"),
         (
             "\n{\"key\":\"a\",\"value\":\"1\"\n{\"key\":\"b\",\"value\":\"2\"}\n", 2,
-            "the object that begins here has no end"
+            "the object that begins here is never closed"
         ),
-        ("\n[{\"key\":\"a\",\"value\":\"1\"},\n", 2, "the array that begins here has no end"),
-        ("// exported\n{\"key\":\"a\",\"value\":\"1\"}\n", 1, "is no JSON object"),
+        ("\n[{\"key\":\"a\",\"value\":\"1\"},\n", 2, "the array that begins here is never closed"),
+        ("// exported\n{\"key\":\"a\",\"value\":\"1\"}\n", 1, "is not a JSON object"),
         (#"{"key":"a","value":"1","k\u0065y":"b"}"#, 1, "the object has 'key' twice"),
         (#"{"key":"a","value":"1","value_base64":"Mg=="}"#, 1, "has both 'value' and 'value_base64'"),
         ("{\"key\":\"\",\"value\":\"1\"}\n", 1, "the key is empty"),

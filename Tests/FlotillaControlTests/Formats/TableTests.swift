@@ -49,7 +49,7 @@ import Testing
         let ansi = text.unicodeScalars.map { UInt8($0.value) }
         let file = try read(ansi, .csv, piece: 3)
         #expect(file.records.map(\.pair) == Self.pairs)
-        #expect(file.notes == [FileFinding(line: 4, "is no UTF-8: the file is read as code page 1252")])
+        #expect(file.notes == [FileFinding(line: 4, "is not UTF-8: the file is read as code page 1252")])
     }
 
     @Test func `code page 1252 has letters where Latin-1 has none`() throws {
@@ -71,17 +71,17 @@ import Testing
         #expect(other.records.map(\.pair) == ["a=1"])
         #expect(
             other.notes.map(\.description) == [
-                "line 1: all above line 2 is taken for a title, and is left out",
+                "line 1: everything above line 2 is skipped as a title",
                 "line 2: the columns number 1 are left out",
             ])
     }
 
     @Test(arguments: [
-        ("a;1,5\nb;2,5\n", 1, "',' or ';' may stand between key and value"),
+        ("a;1,5\nb;2,5\n", 1, "the separator could be ',' or ';'"),
         ("Report,\n,\na,1\n", 1, "has no value; remove it if it is a title"),
         ("My report\na,1\n", 1, "has no value; remove it if it is a title"),
         ("a, 1\nb, 2\n", 1, "has a space before the value"),
-        ("a,1\nkey,value\n", 1, "stands above the names of the columns in line 2"),
+        ("a,1\nkey,value\n", 1, "is above the header row in line 2"),
         ("a,1\nb,2,3\n", 2, "has more than a key and a value"),
         ("key,value\na,1\ngreeting,hello, world\n", 3, "has 3 cells, but line 1 names 2 columns"),
         ("key,value,\nprice,1,50\n", 2, "has 3 cells, but line 1 names 2 columns"),
@@ -93,7 +93,7 @@ import Testing
         ("key,value\na,\"1\" or 2\n", 2, "there is text after a closing quote"),
         ("key,value\na, \"1, 2\"\n", 2, "there is a space before an opening quote"),
         ("key,value,escaped\na,1,yes\nb,2,maybe\n", 3, "'maybe' under 'escaped'"),
-        ("key,value,escaped\na,\\q,yes\n", 2, "there is a backslash"),
+        ("key,value,escaped\na,\\q,yes\n", 2, "has an invalid escape sequence"),
     ])
     func `where it is not certain the line is named`(text: String, line: Int, reason: String) throws {
         for piece in [1, 1_000] {

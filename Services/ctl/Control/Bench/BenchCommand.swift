@@ -24,58 +24,64 @@ enum BenchMix: String, ExpressibleByArgument, CaseIterable {
 struct BenchCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "bench",
-        abstract: "Measures a cluster in a closed loop: each answer is followed by the next operation.",
+        abstract: "Measures the throughput and latency of a cluster.",
         discussion: """
-            The cluster must exist. The mix 'command' needs one whose machine is counter. With --rate operations come \
-            when they are due instead, and their latency counts from then, even if as many as may be open are open. \
-            Local reads are put to the endpoints in turn, one for each connection.
+            The cluster must already exist. --mix command requires the counter state machine; the other workloads \
+            require kv.
+
+            By default, a new operation starts as soon as an earlier operation completes. With --rate, operations \
+            follow a fixed schedule, and latency is measured from the scheduled time, even if the --in-flight limit \
+            delays the operation. With --consistency local, connections are assigned to the endpoints in turn.
             """)
 
-    @Option(help: "How many operations are open at a time.") var inFlight = 64
-    @Option(help: "Over how many connections they are spread.") var connections = 1
-    @Option(help: ArgumentHelp("The length of a value, or of a command's annotation.", valueName: "bytes"))
+    @Option(help: "The maximum number of concurrent operations.") var inFlight = 64
+    @Option(help: "The number of connections to spread the operations over.") var connections = 1
+    @Option(help: ArgumentHelp("The size of each value, or of each counter command's payload.", valueName: "bytes"))
     var valueSize = 256
-    @Option(help: "How long is measured.") var seconds: Double = 10
-    @Option(help: "What is done: put, get, mixed or command.") var mix: BenchMix = .put
-    @Option(help: "How fresh reads must be (default consistent).") var consistency: QueryConsistency?
+    @Option(help: "The duration of the measurement.") var seconds: Double = 10
+    @Option(help: "The workload: put, get, mixed or command.") var mix: BenchMix = .put
+    @Option(help: "The consistency level of reads (default: consistent).") var consistency: QueryConsistency?
     @Option(
         help: ArgumentHelp(
-            "Over how many clusters the load is spread, those that 'cluster start --count' starts.",
+            "Spread the load over this many clusters, as created by 'cluster start --count'.",
             valueName: "number"))
     var clusters: Int?
     @Option(help: ArgumentHelp("How long to run before measuring.", valueName: "seconds")) var warmUp: Double = 1
-    @Option(help: "How many different keys are used, in all clusters together.") var keys = 10_000
-    @Flag(help: "Do not put the keys before reading them: bench/0, bench/1 and so on exist.") var keysExist = false
+    @Option(help: "The total number of distinct keys across all clusters.") var keys = 10_000
+    @Flag(help: "Assume that the keys bench/0, bench/1 and so on exist, instead of writing them first.")
+    var keysExist = false
     @Option(
-        help: ArgumentHelp("How many operations are begun in a second, if not as many as can be.", valueName: "number"))
+        help: ArgumentHelp("The number of operations to start per second (default: unlimited).", valueName: "number"))
     var rate: Double?
     @Option(
         help: ArgumentHelp(
-            "Where to write a line for each operation: when it was due by the monotonic clock in nanoseconds, and its latency in microseconds.",
+            "Write one line per operation to this file: the scheduled start on the monotonic clock in "
+                + "nanoseconds, and the latency in microseconds.",
             valueName: "file"))
     var samples: String?
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
-        guard connections >= 1, connections <= 1_024 else { throw ValidationError("--connections: 1 to 1024") }
+        guard connections >= 1, connections <= 1_024 else { throw ValidationError("--connections must be 1 to 1024") }
         guard inFlight >= connections else {
-            throw ValidationError("--in-flight \(inFlight) does not fill \(connections) connections")
+            throw ValidationError("--in-flight \(inFlight) must be at least the number of connections, \(connections)")
         }
         guard clusters.map({ (1...inFlight).contains($0) }) ?? true else {
-            throw ValidationError("--clusters: 1 to as many as operations are in flight, \(inFlight)")
+            throw ValidationError("--clusters must be 1 to \(inFlight), the value of --in-flight")
         }
         guard (inFlight + connections - 1) / connections <= Limits.openCommandsPerConnection else {
             throw ValidationError(
-                "--in-flight: at most \(Limits.openCommandsPerConnection) for each of the connections")
+                "--in-flight must be at most \(Limits.openCommandsPerConnection) per connection")
         }
         guard (0...Limits.commandBytesDefault / 2).contains(valueSize) else {
-            throw ValidationError("--value-size: 0 to \(Limits.commandBytesDefault / 2)")
+            throw ValidationError("--value-size must be 0 to \(Limits.commandBytesDefault / 2)")
         }
         guard rate.map({ (0.001...10_000_000).contains($0) }) ?? true else {
-            throw ValidationError("--rate: 0.001 to 10000000")
+            throw ValidationError("--rate must be 0.001 to 10000000")
         }
         guard seconds > 0, seconds <= 86_400, warmUp >= 0, warmUp <= 86_400, (1...10_000_000).contains(keys) else {
-            throw ValidationError("--seconds, --warm-up and --keys must be positive")
+            throw ValidationError(
+                "--seconds must be above 0 and at most 86400, --warm-up 0 to 86400, and --keys 1 to 10000000")
         }
     }
 

@@ -116,7 +116,7 @@ struct KeyValueWork: BenchWork {
 
     func refusal(_ reply: KeyValue.Reply) -> FlotillaError? {
         if case .stored = reply { return nil }
-        return FlotillaError(.internalError, "a put was answered with \(reply)")
+        return FlotillaError(.internalError, "a put returned the unexpected result \(reply)")
     }
 
     func refusal(_ answer: KeyValue.Answer) -> FlotillaError? {

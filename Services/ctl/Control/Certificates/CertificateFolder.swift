@@ -49,7 +49,7 @@ struct CertificateFolder {
         let all = try Trust(file).authorities.bestFirst(at: .now)
         guard let own = all.first(where: { $0.publicKey == key.publicKey }) else {
             throw ControlFailure(
-                ControlFailure.usage, "the key in \(authorityFolder) belongs to no certificate in \(certificates)")
+                ControlFailure.usage, "the key in \(authorityFolder) does not match any certificate in \(certificates)")
         }
         if let lapse = own.lapse(at: .now) {
             throw ControlFailure(
@@ -87,7 +87,8 @@ struct CertificateFolder {
     /// Returns the credentials in files that are about to be written. Throws if a process could not use them now.
     private static func usable(_ files: CertificateFiles) async throws -> Credentials {
         func failure(_ reason: String) -> ControlFailure {
-            ControlFailure(ControlFailure.refused, "the new files are not written, as nobody could use them: \(reason)")
+            ControlFailure(
+                ControlFailure.refused, "the new files were not written, because they would be unusable: \(reason)")
         }
         let credentials: Credentials
         do { credentials = try await Credentials(files) } catch { throw failure("\(error)") }
@@ -101,7 +102,7 @@ struct CertificateFolder {
         var lines: [String] = []
         for folder in try foldersBelow() where !named.contains(folder) {
             guard let need = await Self.need(of: folder, by: authority) else { continue }
-            lines.append("\(folder) was not named, and stays as it is: \(need)")
+            lines.append("\(folder) was not updated, because it is not in --node or --client: \(need)")
         }
         return lines
     }
@@ -127,7 +128,7 @@ struct CertificateFolder {
         } catch {
             let code = ((error as? CocoaError)?.underlying as? POSIXError)?.code.rawValue
             let reason = code.map { String(cString: strerror($0)) } ?? error.localizedDescription
-            throw ControlFailure(ControlFailure.usage, "\(folder) can't be made: \(reason)")
+            throw ControlFailure(ControlFailure.usage, "\(folder) can't be created: \(reason)")
         }
     }
 

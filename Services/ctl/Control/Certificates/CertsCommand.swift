@@ -8,35 +8,44 @@ import X509
 
 struct CertsCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "certs", abstract: "Makes and shows the certificates of nodes and clients.",
+        commandName: "certs", abstract: "Creates and inspects TLS certificates for nodes and clients.",
         subcommands: [Create.self, Show.self])
 
     struct Create: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Makes certificates, and an authority if there is none yet.",
+            abstract: "Creates certificates, and a certificate authority (CA) if none exists.",
             discussion: """
-                DIR/node/NAME and DIR/client/NAME are made ready for use, each as a folder of its own. Certificates that \
-                have more than a third of their life left stay, and the others are replaced: the same command renews \
-                them. Folders of other names stay as they are, and are listed if they need something. Whoever has \
-                DIR/authority can make certificates for everybody: keep it off the nodes.
+                Each certificate gets its own directory, DIR/node/NAME or DIR/client/NAME, which you can pass to \
+                --certs-dir. To renew certificates, run the same command again: it keeps those with more than a third \
+                of their lifetime left and replaces the others. Certificates that you do not name are left unchanged, \
+                with a warning if they need attention.
+
+                Anyone who can read DIR/authority can issue a certificate for any name, so do not copy that directory \
+                to the nodes.
                 """)
 
-        @Argument(help: ArgumentHelp("Where the certificates are kept.", valueName: "dir")) var directory: String
-        @Option(help: ArgumentHelp("The nodes.", valueName: "n1,n2,n3")) var node: [String] = []
-        @Option(help: ArgumentHelp("The clients.", valueName: "app,ops")) var client: [String] = []
+        @Argument(help: ArgumentHelp("The directory that holds the CA and the certificates.", valueName: "dir"))
+        var directory: String
+        @Option(help: ArgumentHelp("The nodes to create certificates for.", valueName: "n1,n2,n3"))
+        var node: [String] = []
+        @Option(help: ArgumentHelp("The clients to create certificates for.", valueName: "app,ops"))
+        var client: [String] = []
         @Option(
             help: ArgumentHelp(
-                "Names and addresses of hosts where browsers look for the pages of these clients; localhost and each "
-                    + "client's own name are always there.", valueName: "name,…"))
+                "Additional host names and IP addresses that the certificates are valid for. Each certificate "
+                    + "is also valid for localhost and for its own name.",
+                valueName: "name,…"))
         var host: [String] = []
-        @Option(help: ArgumentHelp("How long new certificates are valid.", valueName: "number")) var days = 365
-        @Option(help: ArgumentHelp("How results are written: text or json.", valueName: "format"))
+        @Option(help: ArgumentHelp("The lifetime of new certificates in days.", valueName: "number")) var days = 365
+        @Option(help: ArgumentHelp("The output format: text or json.", valueName: "format"))
         var output: OutputFormat = .text
 
         func validate() throws {
             do { _ = try TypedText.path(directory) } catch { throw ValidationError("the directory: \(error)") }
-            guard (1...3_650).contains(days) else { throw ValidationError("--days: 1 to 3650") }
-            guard try !names().isEmpty else { throw ValidationError("--node or --client must name somebody") }
+            guard (1...3_650).contains(days) else { throw ValidationError("--days must be 1 to 3650") }
+            guard try !names().isEmpty else {
+                throw ValidationError("specify at least one name with --node or --client")
+            }
             _ = try hosts()
         }
 
@@ -49,7 +58,9 @@ struct CertsCommand: ParsableCommand {
 
         private func hosts() throws -> [GeneralName] {
             try Self.list(host).map { text in
-                guard let host = GeneralName(host: text) else { throw ValidationError("--host: '\(text)' is no host") }
+                guard let host = GeneralName(host: text) else {
+                    throw ValidationError("--host: '\(text)' is not a valid host name or IP address")
+                }
                 return host
             }
         }
@@ -76,22 +87,27 @@ struct CertsCommand: ParsableCommand {
                 context.errors.line("flotilla: \(line)")
             }
             if authority.isNew {
-                context.errors.line("flotilla: whoever has \(directory)/authority can make more: keep it off the nodes")
+                context.errors.line(
+                    "flotilla: anyone who can read \(directory)/authority can issue certificates: keep it off "
+                        + "the nodes")
             }
         }
     }
 
     struct Show: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Shows certificates, and what is wrong with them.",
+            abstract: "Lists certificates and reports their problems.",
             discussion: """
-                A certificate is valid until it, or an authority above it, expires. In what 'certs create' made, each folder \
-                is compared with authority/ca.crt. Exits with 1 when one can't be used as it is.
+                A certificate is valid until it or a certificate authority in its chain expires. In a directory \
+                written by 'certs create', each certificate is also checked against authority/ca.crt. Exits with 1 if \
+                any certificate has a problem.
                 """)
 
-        @Argument(help: ArgumentHelp("What 'certs create' made, or the certs-dir of a process.", valueName: "dir"))
+        @Argument(
+            help: ArgumentHelp(
+                "A directory written by 'certs create', or the certs-dir of a process.", valueName: "dir"))
         var directory: String
-        @Option(help: ArgumentHelp("How results are written: text or json.", valueName: "format"))
+        @Option(help: ArgumentHelp("The output format: text or json.", valueName: "format"))
         var output: OutputFormat = .text
 
         func execute(_ context: ControlContext) async throws {

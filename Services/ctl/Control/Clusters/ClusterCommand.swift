@@ -13,21 +13,26 @@ struct ClusterCommand: ParsableCommand {
 
     struct Start: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Starts a cluster and waits until it has a leader.",
+            abstract: "Creates a cluster and waits until it has a leader.",
             discussion: """
-                It fails if the fleet has a cluster of this name, even on nodes that are down. Without --members the fleet \
-                chooses nodes that are up, in as many zones as possible, and manages the cluster from then on. With --members \
-                the cluster is pinned, and starts even while the catalogue of names has no leader.
+                The command fails if the fleet already has a cluster with this name, even on nodes that are down.
+
+                Without --members, the cluster is managed: the fleet places its members on running nodes in as many \
+                zones as possible, and moves them off failed nodes. With --members, the cluster is pinned: the fleet \
+                does not move its members. A pinned cluster can be created even while the fleet's catalogue of cluster \
+                names has no leader.
                 """)
 
         @Argument(help: "The cluster's name.") var name: String
         @OptionGroup var kind: MachineOptions
-        @Option(help: ArgumentHelp("The nodes that are to have a member.", valueName: "n1,n2,n3")) var members: String?
-        @Option(help: ArgumentHelp("How many members, without --members (default: 3).", valueName: "number"))
+        @Option(help: ArgumentHelp("Pin the cluster's members to these nodes.", valueName: "n1,n2,n3"))
+        var members: String?
+        @Option(help: ArgumentHelp("The number of members of a managed cluster (default: 3).", valueName: "number"))
         var size: Int?
         @Option(
             help: ArgumentHelp(
-                "Start so many clusters, NAME-1 and so on. The endpoints that answer are asked in turn, and lead them.",
+                "Create this many clusters, named NAME-1, NAME-2 and so on. The requests are spread over the "
+                    + "reachable endpoints.",
                 valueName: "number"))
         var count: Int?
         @OptionGroup var global: GlobalOptions
@@ -36,13 +41,13 @@ struct ClusterCommand: ParsableCommand {
             do { _ = try ClusterName(name) } catch { throw ValidationError("\(error)") }
             _ = try GlobalOptions.nodes(members, of: "--members")
             guard members == nil || size == nil else {
-                throw ValidationError("--members and --size exclude each other")
+                throw ValidationError("--members and --size can't be used together")
             }
             guard (1...Limits.members).contains(size ?? 1) else {
-                throw ValidationError("--size: 1 to \(Limits.members)")
+                throw ValidationError("--size must be 1 to \(Limits.members)")
             }
             guard count.map({ (1...1_000_000).contains($0) }) ?? true else {
-                throw ValidationError("--count: 1 to 1000000")
+                throw ValidationError("--count must be 1 to 1000000")
             }
         }
 
@@ -110,22 +115,27 @@ struct ClusterCommand: ParsableCommand {
 
         private func noteMissing(_ started: [ClusterStarted], _ context: ControlContext) {
             let late = started.flatMap(\.notStarted).map(\.description).joined(separator: " ")
-            if !late.isEmpty { context.errors.line("flotilla: not started yet, the others will do it: \(late)") }
+            if !late.isEmpty {
+                context.errors.line(
+                    "flotilla: these members have not started yet, and will be started automatically: \(late)")
+            }
             let silent = Set(started.flatMap(\.silent)).sorted().map(\.description).joined(separator: " ")
             guard !silent.isEmpty else { return }
             context.errors.line(
-                "flotilla: these nodes did not say whether they have a cluster of the same name: \(silent)")
+                "flotilla: could not check these nodes for a cluster of the same name: \(silent)")
         }
     }
 
     struct List: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Lists the clusters of all nodes: name, machine, leader, members.",
+            abstract: "Lists all clusters with their name, state machine, leader and members.",
             discussion: """
-                A cluster with too few voters is marked short, with what it waits for. \
-                One without a running member is marked stopped, lost or removed. Clusters that share a name, or have lost all members, are \
-                named on standard error. Exits with 5 when a node did not answer: clusters that only this node hosts are missing. With a single \
-                endpoint on this host, as health checks have it, that is only a warning.
+                An under-replicated cluster (one with too few voters) is marked 'short', followed by the reason. A \
+                cluster with no running member is marked 'stopped', 'lost' or 'removed'. Clusters that share a name or \
+                have no members left are reported on standard error.
+
+                Exits with 5 if a node did not respond, because clusters hosted only on that node are missing from the \
+                list. If --endpoints is a single localhost address, as in a health check, this is only a warning.
                 """)
 
         @OptionGroup var global: GlobalOptions
@@ -152,7 +162,7 @@ struct ClusterCommand: ParsableCommand {
             noteDuplicates(in: list, context)
             guard list.silent.isEmpty else {
                 let silent = list.silent.map(\.description).joined(separator: "; ")
-                let warning = "clusters that only these nodes have are not listed: \(silent)"
+                let warning = "clusters hosted only on these unreachable nodes are not listed: \(silent)"
                 // A health check of this node must not fail because another node is down.
                 if global.isHealthCheck { return context.errors.line("flotilla: \(warning)") }
                 throw ControlFailure(ControlFailure.incomplete, warning)
@@ -174,7 +184,7 @@ struct ClusterCommand: ParsableCommand {
 
 struct LeaderCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "leader", abstract: "Prints the leader as server@node; exits with 4 when none is known.")
+        commandName: "leader", abstract: "Prints the leader as cluster@node. Exits with 4 if no leader is known.")
 
     @Flag(help: "Wait until there is a leader.") var wait = false
     @OptionGroup var global: GlobalOptions
@@ -196,9 +206,9 @@ struct LeaderCommand: ControlCommand {
 
 struct TransferLeadershipCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "transfer-leadership", abstract: "Hands leadership over to the member on a node.")
+        commandName: "transfer-leadership", abstract: "Transfers leadership to the member on a given node.")
 
-    @Argument(help: "The node whose member is to lead.") var node: String
+    @Argument(help: "The node whose member should become leader.") var node: String
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
@@ -220,7 +230,7 @@ struct TriggerElectionCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "trigger-election", abstract: "Makes the member on a node start an election.")
 
-    @Argument(help: "The node whose member is to stand for election.") var node: String
+    @Argument(help: "The node whose member should start the election.") var node: String
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
@@ -238,15 +248,15 @@ struct TriggerElectionCommand: ControlCommand {
 
 struct SnapshotCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "snapshot", abstract: "Has a member of a cluster take a snapshot now.")
+        commandName: "snapshot", abstract: "Makes a member of a cluster take a snapshot now.")
 
-    @Argument(help: "The cluster; that of --cluster by default.") var name: String?
-    @Option(help: "The node whose member is to take it; the leader's by default.") var node: String?
+    @Argument(help: "The cluster's name (default: the value of --cluster).") var name: String?
+    @Option(help: "The node whose member takes the snapshot (default: the leader's node).") var node: String?
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
         guard let name, let other = global.givenCluster, other != name else { return }
-        throw ValidationError("two clusters are named, \(name) and with --cluster \(other)")
+        throw ValidationError("the argument \(name) and --cluster \(other) name different clusters; specify only one")
     }
 
     func execute(_ context: ControlContext) async throws {

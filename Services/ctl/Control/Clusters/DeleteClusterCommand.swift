@@ -5,11 +5,13 @@ import FlotillaWire
 
 struct DeleteClusterCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "delete", abstract: "Deletes a whole cluster with all that it holds.",
+        commandName: "delete", abstract: "Deletes a cluster and all of its data.",
         discussion: """
-            Each node keeps what it had for a week, where there is room (`flotilla-archiver discarded`). Members on nodes \
-            that are down delete themselves when they come back. Exits with 1 when there is no such cluster, with 3 when \
-            it may be deleted or not, and with 4 when nobody could be asked.
+            Each node keeps the deleted data for a week if disk space allows (see `flotilla-archiver discarded`). \
+            Members on nodes that are down are deleted when those nodes return.
+
+            Exits with 1 if the cluster does not exist, with 3 if the outcome is unknown, and with 4 if no leader or \
+            node could be reached.
             """)
 
     @Argument(help: "The cluster's name.") var name: String

@@ -29,7 +29,7 @@ struct EachCluster<Value: Sendable> {
         guard silent.isEmpty else {
             let nodes = silent.map(\.description).joined(separator: "; ")
             throw ControlFailure(
-                ControlFailure.incomplete, "clusters that only these nodes have are not \(verb): \(nodes)")
+                ControlFailure.incomplete, "clusters hosted only on these unreachable nodes were not \(verb): \(nodes)")
         }
     }
 }

@@ -5,14 +5,20 @@ import FlotillaWire
 
 struct ForgetClusterCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "forget", abstract: "Frees the name of a cluster whose data is gone for good.",
+        commandName: "forget", abstract: "Releases the name of a cluster whose data is permanently lost.",
         discussion: """
-            The fleet remembers each name, so that no program gets an empty cluster in place of a lost one. After this command, \
-            the next start or 'create' does make an empty one. To get the data back, restore the cluster instead.
+            The fleet reserves the name of each cluster, so that an application does not get an empty cluster in place \
+            of one whose data was lost. After you release the name, 'cluster start' or an application can create an \
+            empty cluster with that name. To recover the data, restore the cluster from a backup instead.
             """)
 
     @Argument(help: "The cluster's name.") var name: String
-    @Flag(help: "Do it although nodes are silent. If one returns with the cluster, two may have the name.") var force =
+    @Flag(
+        help: """
+            Release the name even if some nodes are unreachable. If such a node returns with the cluster, two clusters \
+            may have the same name.
+            """)
+    var force =
         false
     @OptionGroup var global: GlobalOptions
 

@@ -9,11 +9,12 @@ extension FlotillaClient {
         guard silent.isEmpty else { return }
         let lost: [String]
         do { lost = try await lostClusters(besides: seen).map(\.description) } catch let error as FlotillaError {
-            return context.errors.line("flotilla: clusters without any member may be missing here: \(error.message)")
+            return context.errors.line(
+                "flotilla: could not check for clusters that have no members left: \(error.message)")
         }
         guard !lost.isEmpty else { return }
         context.errors.line(
-            "flotilla: no node has a member of these clusters. Mount their disks, restore them, or free their names "
-                + "(flotilla cluster forget): \(lost.joined(separator: " "))")
+            "flotilla: no node has a member of these clusters. Mount their data directories, restore them from "
+                + "a backup, or release their names (flotilla cluster forget): \(lost.joined(separator: " "))")
     }
 }

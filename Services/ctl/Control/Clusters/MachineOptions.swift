@@ -6,14 +6,15 @@ import NIOCore
 
 /// The options that choose the state machine of a new cluster and its settings.
 struct MachineOptions: ParsableArguments {
-    @Option(help: "The state machine of a new one: kv, tree, counter, queue, locks, or another that the nodes have.")
+    @Option(help: "The state machine of a new cluster: kv, tree, counter, queue, locks, or your own.")
     var machine = "kv"
     @Option(
         name: .customLong("set"),
         help: ArgumentHelp(
-            "A setting of a new queue; may be repeated: deliveries-max (20) until a message is a dead letter, messages-max "
-                + "(1000000) and bytes-max (268435456) of all messages. Of a new tree: max-bytes (2147483648), "
-                + "history-seconds (3600; 0: until a client compacts), history-bytes (268435456) and first-revision (1).",
+            "A setting for a new queue or tree; may be repeated. Defaults are in parentheses. For a queue: "
+                + "deliveries-max (20), messages-max (1000000) and bytes-max (268435456). For a tree: max-bytes "
+                + "(2147483648), history-seconds (3600; 0 for no time limit), history-bytes (268435456) and "
+                + "first-revision (1).",
             valueName: "name=number"))
     var settings: [String] = []
 
@@ -25,7 +26,7 @@ struct MachineOptions: ParsableArguments {
         switch machine {
         case Queue.registryName: return try encoded(Queue.Settings(), Self.take)
         case Tree.registryName: return try encoded(Tree.Settings(), Self.take)
-        default: throw ValidationError("--set: only a queue or a tree takes settings here, and not '\(machine)'")
+        default: throw ValidationError("--set applies only to a queue or a tree, not to the state machine '\(machine)'")
         }
     }
 
@@ -47,7 +48,7 @@ struct MachineOptions: ParsableArguments {
     private static func take(_ setting: String, _ tree: inout Tree.Settings) throws {
         let parts = setting.split(separator: "=", maxSplits: 1)
         guard parts.count == 2, let number = Int(parts[1]) else {
-            throw ValidationError("--set '\(setting)' is not written name=number")
+            throw ValidationError("--set '\(setting)' must have the form name=number")
         }
         switch parts[0] {
         case "max-bytes": tree.maxBytes = number
@@ -56,25 +57,27 @@ struct MachineOptions: ParsableArguments {
         case "first-revision": tree.firstRevision = Int64(number)
         default:
             throw ValidationError(
-                "--set '\(setting)': a tree has max-bytes, history-seconds, history-bytes and first-revision")
+                "--set '\(setting)': the settings of a tree are max-bytes, history-seconds, history-bytes and "
+                    + "first-revision")
         }
     }
 
     private static func take(_ setting: String, _ queue: inout Queue.Settings) throws {
         let parts = setting.split(separator: "=", maxSplits: 1)
         guard parts.count == 2, let number = Int(parts[1]), number > 0 else {
-            throw ValidationError("--set '\(setting)' is not written name=number, with a number above 0")
+            throw ValidationError("--set '\(setting)' must have the form name=number, with a number above 0")
         }
         switch parts[0] {
         case "deliveries-max":
             guard let count = UInt32(exactly: number) else {
-                throw ValidationError("--set '\(setting)': at most \(UInt32.max) is possible")
+                throw ValidationError("--set '\(setting)': the value must be at most \(UInt32.max)")
             }
             queue.deliveriesMax = count
         case "messages-max": queue.messagesMax = number
         case "bytes-max": queue.bytesMax = number
         default:
-            throw ValidationError("--set '\(setting)': a queue has deliveries-max, messages-max and bytes-max")
+            throw ValidationError(
+                "--set '\(setting)': the settings of a queue are deliveries-max, messages-max and bytes-max")
         }
     }
 }

@@ -9,18 +9,20 @@ extension MemberCommand {
         static let configuration = CommandConfiguration(
             abstract: "Moves a member to another node, and deletes its old data.",
             discussion: """
-                The new member copies the data, and then takes the place of the old one. Clients notice nothing. If the command \
-                is interrupted, the leader finishes the move. A managed cluster stays managed, so it undoes a move that crowds a zone.
+                The new member copies the data and then replaces the old member. The cluster stays available. If the \
+                command is interrupted, the leader finishes the move. A managed cluster stays managed, so it reverses \
+                a move that puts too many members in one zone.
                 """)
 
-        @Argument(help: ArgumentHelp("The member, by its cluster and its node.", valueName: "cluster@node")) var member:
-            String
-        @Argument(help: ArgumentHelp("The node that is to get it.", valueName: "node")) var target: String?
-        @Flag(help: "Cancel the open move of the member.") var cancel = false
+        @Argument(help: ArgumentHelp("The member to move.", valueName: "cluster@node")) var member: String
+        @Argument(help: ArgumentHelp("The destination node.", valueName: "node")) var target: String?
+        @Flag(help: "Cancel a move of this member that is in progress.") var cancel = false
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
-            guard cancel == (target == nil) else { throw ValidationError("give either a node or --cancel") }
+            guard cancel == (target == nil) else {
+                throw ValidationError("specify either a destination node or --cancel")
+            }
             do { _ = (try ServerID(member), try target.map { try NodeName($0) }) } catch {
                 throw ValidationError("\(error)")
             }
@@ -59,7 +61,9 @@ extension MemberCommand {
             let made = try await mover.run()
             guard made == wanted else {
                 throw ControlFailure(
-                    ControlFailure.refused, "somebody else has \(made.map { "moved \($0)" } ?? "removed the member")")
+                    ControlFailure.refused,
+                    "another operation has \(made.map { "moved \($0)" } ?? "removed the member"); check the "
+                        + "result with 'flotilla member list'")
             }
             if global.output == .text { context.output.line("moved \(wanted)") }
             try MemberMoves(done: [wanted]).report(context, global.output)

@@ -12,7 +12,7 @@ struct MemberCommand: ParsableCommand {
     struct List: ControlCommand {
         static let configuration = CommandConfiguration(
             abstract:
-                "Lists the members as the leader sees them: name, role, leader, follower or down, matched index, address."
+                "Lists each member's name, role, status, match index and address, as seen by the leader."
         )
 
         @OptionGroup var global: GlobalOptions
@@ -36,22 +36,22 @@ struct MemberCommand: ParsableCommand {
     }
     struct Add: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Adds a member, or gives the one that is there another role.",
+            abstract: "Adds a member, or changes the role of an existing member.",
             discussion: """
-                The new member gets the log first and votes as soon as it has it; the command waits for that. With \
-                --non-voter it never votes. With --voter a member that its node refuses is taken out again. The cluster is \
-                pinned afterwards, as after 'remove': the fleet no longer moves its members.
+                By default, the new member becomes a voter once it has caught up with the Raft log, and the command \
+                waits until then. Adding or removing a member manually pins the cluster: the fleet no longer moves its \
+                members. Use 'flotilla cluster resize' to make the cluster managed again.
                 """)
 
-        @Argument(help: ArgumentHelp("The member, by its cluster and its node.", valueName: "cluster@node"))
+        @Argument(help: ArgumentHelp("The member to add or change.", valueName: "cluster@node"))
         var member: String
-        @Flag(help: "It receives everything and never votes.") var nonVoter = false
-        @Flag(help: "It is to vote, and is taken out again when its node refuses it.") var voter = false
+        @Flag(help: "Add a member that replicates the data but never votes.") var nonVoter = false
+        @Flag(help: "Add a voter, and remove it again if its node rejects it.") var voter = false
         @Flag(help: "Do not wait until the change is committed.") var noWait = false
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
-            if nonVoter, voter { throw ValidationError("--voter and --non-voter exclude each other") }
+            if nonVoter, voter { throw ValidationError("--voter and --non-voter can't be used together") }
             do { _ = try ServerID(member) } catch { throw ValidationError("\(error)") }
         }
 
@@ -75,23 +75,23 @@ struct MemberCommand: ParsableCommand {
 
     struct Remove: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Removes a member; what is on the disk of its node stays there unless it is told otherwise.",
+            abstract: "Removes a member from its cluster. Its data stays on the node unless you use --delete.",
             discussion: """
-                After --delete the node keeps what the server had for a week, where there is room \
-                (`flotilla-archiver discarded`). `flotilla-archiver restore --discarded` brings it back as a new \
+                After --delete, the node keeps the deleted data for a week if disk space allows (see \
+                `flotilla-archiver discarded`). `flotilla-archiver restore --discarded` restores the data as a new \
                 cluster.
                 """)
 
-        @Argument(help: ArgumentHelp("The member, by its cluster and its node.", valueName: "cluster@node"))
+        @Argument(help: ArgumentHelp("The member to remove.", valueName: "cluster@node"))
         var member: String
         @Flag(help: "Do not wait until the change is committed.") var noWait = false
-        @Flag(help: "Stop its server once that is committed.") var stop = false
-        @Flag(help: "Delete its server, with all that it has, once that is committed.") var delete = false
+        @Flag(help: "Stop the member once the removal is committed.") var stop = false
+        @Flag(help: "Delete the member's data once the removal is committed.") var delete = false
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
             if [noWait, stop, delete].count(where: { $0 }) > 1 {
-                throw ValidationError("--no-wait, --stop and --delete exclude each other")
+                throw ValidationError("specify at most one of --no-wait, --stop and --delete")
             }
             do { _ = try ServerID(member) } catch { throw ValidationError("\(error)") }
         }

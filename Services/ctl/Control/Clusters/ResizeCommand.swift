@@ -6,17 +6,18 @@ import FlotillaWire
 
 struct ResizeCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "resize", abstract: "Sets how many voters a cluster should have, and has the fleet manage it.",
+        commandName: "resize", abstract: "Sets a cluster's target number of voters, and makes the cluster managed.",
         discussion: """
-            The command returns once that is stored. The cluster's leader then adds and removes members, spreads them over \
-            zones, and moves them away from dead nodes. 'flotilla cluster list' shows what is still short. Adding or removing \
-            a member by hand pins the cluster again.
+            The command returns as soon as the target is stored. The cluster's leader then adds and removes members, \
+            spreads them over zones, and moves them off failed nodes. 'flotilla cluster list' marks clusters that are \
+            still under-replicated as 'short'. Adding or removing a member manually pins the cluster, which turns off \
+            this automatic placement.
             """)
 
     @Argument(help: "The cluster's name.") var name: String?
-    @Flag(help: "All clusters but the store.") var all = false
-    @Flag(help: "All clusters that are short of voters, as after 'flotilla server shrink'.") var short = false
-    @Option(help: ArgumentHelp("How many voters; by default as many as it should have so far.", valueName: "number"))
+    @Flag(help: "Resize all clusters except the default store (see 'flotilla store').") var all = false
+    @Flag(help: "Resize all under-replicated clusters, for example after 'flotilla server shrink'.") var short = false
+    @Option(help: ArgumentHelp("The number of voters (default: the cluster's current target).", valueName: "number"))
     var size: Int?
     @OptionGroup var global: GlobalOptions
 
@@ -27,10 +28,12 @@ struct ResizeCommand: ControlCommand {
 
     func validate() throws {
         guard [name != nil, all, short].count(where: { $0 }) == 1 else {
-            throw ValidationError("give a cluster's name, --all or --short")
+            throw ValidationError("specify exactly one of a cluster name, --all and --short")
         }
         do { _ = try name.map { try ClusterName($0) } } catch { throw ValidationError("\(error)") }
-        guard (1...Limits.members).contains(size ?? 1) else { throw ValidationError("--size: 1 to \(Limits.members)") }
+        guard (1...Limits.members).contains(size ?? 1) else {
+            throw ValidationError("--size must be 1 to \(Limits.members)")
+        }
     }
 
     func execute(_ context: ControlContext) async throws {
@@ -45,8 +48,8 @@ struct ResizeCommand: ControlCommand {
             if meant.contains(where: { $0.name == store }) {
                 meant.removeAll { $0.name == store }
                 context.errors.line(
-                    "flotilla: \(store) is left as it is, since a store has a member on each host. If it is an ordinary "
-                        + "cluster: flotilla cluster resize \(store)")
+                    "flotilla: \(store) was skipped, because a store has a member on each host. If it is an "
+                        + "ordinary cluster, run: flotilla cluster resize \(store)")
             }
             let results = try await EachCluster(meant.map(\.name)) { try await resize($0, client) }
             try show(results.done, context)

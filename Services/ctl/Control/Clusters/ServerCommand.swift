@@ -5,16 +5,17 @@ import FlotillaWire
 
 struct ServerCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "server", abstract: "Starts, stops and deletes single servers of clusters.",
+        commandName: "server", abstract: "Starts, stops and deletes individual members, and recovers from quorum loss.",
         discussion: """
-            A server is named by its cluster and its node, as in kv@n1. The other members of its cluster are not asked. A \
-            server that was stopped starts again with its node.
+            These commands act on a member (one cluster's replica on one node), not on a host. Specify the member as \
+            cluster@node, for example kv@n1. The other members of the cluster do not have to agree. A stopped member \
+            starts again when its node restarts.
             """,
         subcommands: [Start.self, Stop.self, Restart.self, Delete.self, ShrinkCommand.self])
 
     /// The server that a command is about.
     struct Target: ParsableArguments {
-        @Argument(help: ArgumentHelp("The server, by its cluster and its node.", valueName: "cluster@node"))
+        @Argument(help: ArgumentHelp("The member, for example kv@n1.", valueName: "cluster@node"))
         var server: String
 
         func validate() throws {
@@ -23,7 +24,7 @@ struct ServerCommand: ParsableCommand {
     }
 
     struct Start: ServerAction {
-        static let configuration = CommandConfiguration(abstract: "Starts a server that was stopped.")
+        static let configuration = CommandConfiguration(abstract: "Starts a stopped member.")
 
         @OptionGroup var target: Target
         @OptionGroup var global: GlobalOptions
@@ -34,7 +35,7 @@ struct ServerCommand: ParsableCommand {
     }
 
     struct Stop: ServerAction {
-        static let configuration = CommandConfiguration(abstract: "Stops a server; what it has stays.")
+        static let configuration = CommandConfiguration(abstract: "Stops a member and keeps its data.")
 
         @OptionGroup var target: Target
         @OptionGroup var global: GlobalOptions
@@ -45,10 +46,10 @@ struct ServerCommand: ParsableCommand {
     }
 
     struct Restart: ServerAction {
-        static let configuration = CommandConfiguration(abstract: "Stops a server and starts it again.")
+        static let configuration = CommandConfiguration(abstract: "Restarts a member.")
 
         @OptionGroup var target: Target
-        @Flag(help: "Have it apply again what has ended its node twice.") var retryApply = false
+        @Flag(help: "Retry the log entries that crashed the node twice and halted this member.") var retryApply = false
         @OptionGroup var global: GlobalOptions
 
         var word: String { "restarted" }
@@ -60,10 +61,11 @@ struct ServerCommand: ParsableCommand {
 
     struct Delete: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Deletes a server with all that it has.",
+            abstract: "Deletes a member's data from its node.",
             discussion: """
-                Its node keeps what it had for a week, where there is room (`flotilla-archiver discarded`). A cluster that \
-                counts it as a member puts an empty one in its place: remove the member first if it is to be gone.
+                The node keeps the deleted data for a week if disk space allows (see `flotilla-archiver discarded`). \
+                If the member still belongs to its cluster, the cluster replaces it with a new, empty member. To \
+                prevent that, run 'flotilla member remove' first.
                 """)
 
         @OptionGroup var target: Target
@@ -74,7 +76,7 @@ struct ServerCommand: ParsableCommand {
             let (before, after) = try await global.withClient(context, about: server.name) { client in
                 let before = try await client.servers(named: server)
                 if global.id != nil, before == nil {
-                    throw FlotillaError(.unsupported, "node \(server.node) is too old for --id")
+                    throw FlotillaError(.unsupported, "node \(server.node) runs a release that is too old for --id")
                 }
                 try await client.deleteServer(server)
                 // The server is deleted by now, so a failure of this request is ignored.
@@ -82,10 +84,10 @@ struct ServerCommand: ParsableCommand {
             }
             try context.show("deleted", server, as: global.output)
             let left = after?.filter { found in before?.contains { $0.uid == found.uid } ?? false } ?? []
-            if left.count == before?.count { context.errors.line("flotilla: there was no such server") }
+            if left.count == before?.count { context.errors.line("flotilla: there was no such member") }
             for found in left {
                 context.errors.line(
-                    "flotilla: node \(server.node) still has a server of that name, of cluster \(found.cluster)")
+                    "flotilla: node \(server.node) still has a member of that name, with cluster ID \(found.cluster)")
             }
         }
     }

@@ -6,30 +6,32 @@ import FlotillaWire
 struct ShrinkCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "shrink",
-        abstract: "Makes a server the only member of its cluster. Unsafe: for when the majority is lost for good.",
+        abstract: "Recovers from permanent quorum loss by making one member the only member. May lose data.",
         discussion: """
-            \(Self.warning) If they must start, let it be only while this server's node runs: it tells them that they are out. \
-            The command asks all nodes. It refuses if a leader or a majority answers, or if another survivor has a later log. \
-            Without --yes nothing is done, and what would be is said.
+            \(Self.warning) If you must start a node with such a directory, do so only while the chosen member's node \
+            is running, so that the old members learn that they were removed.
+
+            The command checks all nodes first. It fails if a leader or a majority is reachable, or if another \
+            surviving member has a more recent Raft log. Without --yes, it only describes what it would do.
             """)
 
     private static let warning = """
-        Acknowledged writes may be lost: all that are not in this server's log. The missing disks must never \
-        start again: their members could elect a leader and take commands, which would be lost.
+        Acknowledged writes may be lost: only those in the chosen member's Raft log survive. Never reuse the data \
+        directories of the failed nodes: the old members could elect a leader and accept writes, which would be lost.
         """
     /// How long a leader may take to notice that it has lost its majority.
     private static let stepDownTime = Duration.seconds(4)
 
-    @Argument(help: ArgumentHelp("The server, by its cluster and its node.", valueName: "cluster@node")) var server:
-        String?
-    @Flag(help: "Shrink each cluster that has lost its majority, to the survivor with the latest log.") var all = false
-    @Flag(help: "Do it.") var yes = false
-    @Flag(help: "Do it although the cluster may live, or another survivor has more.") var force = false
+    @Argument(help: ArgumentHelp("The surviving member to keep.", valueName: "cluster@node")) var server: String?
+    @Flag(help: "Shrink every cluster that has lost quorum to its most up-to-date surviving member.") var all = false
+    @Flag(help: "Shrink the cluster, instead of only describing what would happen.") var yes = false
+    @Flag(help: "Shrink even if the cluster may still have quorum, or another member is more up to date.")
+    var force = false
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
-        guard all == (server == nil) else { throw ValidationError("give either a server or --all") }
-        if all, force { throw ValidationError("--all and --force exclude each other") }
+        guard all == (server == nil) else { throw ValidationError("specify either a member (cluster@node) or --all") }
+        if all, force { throw ValidationError("--all and --force can't be used together") }
         do { _ = try server.map { try ServerID($0) } } catch { throw ValidationError("\(error)") }
     }
 
@@ -55,7 +57,7 @@ struct ShrinkCommand: ControlCommand {
         guard yes else { return }
         try await client.shrinkCluster(to: survivors.chosen.id, uid: survivors.chosen.uid)
         do { try await checkIsAlone(survivors, client) } catch let error as FlotillaError {
-            throw ControlFailure(error).following("\(survivors.chosen.id) is made the only member")
+            throw ControlFailure(error).following("\(survivors.chosen.id) was made the only member")
         }
     }
 
@@ -71,7 +73,9 @@ struct ShrinkCommand: ControlCommand {
             guard byName[name]?.count == 1,
                 let best = servers.max(by: { ($0.lastTerm, $0.lastIndex) < ($1.lastTerm, $1.lastIndex) })
             else {
-                throw ControlFailure(ControlFailure.refused, "no survivor can be chosen for it; name one")
+                throw ControlFailure(
+                    ControlFailure.refused,
+                    "can't choose a surviving member automatically; specify one as cluster@node")
             }
             try await shrink(try await survivors(best.id, client), client)
             return best.id.description
@@ -85,12 +89,12 @@ struct ShrinkCommand: ControlCommand {
         if !results.done.isEmpty {
             context.errors.line(
                 yes
-                    ? "flotilla: to have them grow again: flotilla cluster resize --short"
+                    ? "flotilla: to replicate these clusters again, run: flotilla cluster resize --short"
                     : "\(Self.warning) Nothing was done: add --yes to do it.")
         }
         try await client.warnOfLostClusters(besides: list.clusters.map(\.name), silent: list.silent, context)
         if !list.silent.isEmpty {
-            context.errors.line("flotilla: clusters that only the silent nodes have must be restored")
+            context.errors.line("flotilla: clusters hosted only on unreachable nodes must be restored from a backup")
         }
         try results.check(yes ? "shrunk" : "can be shrunk")
     }
@@ -113,7 +117,8 @@ struct ShrinkCommand: ControlCommand {
             guard let now, now.voters == 1, now.isVoter else { continue }
             throw ControlFailure(
                 ControlFailure.unknown,
-                "\(now.id) was shrunk at the same time, and both take commands. Delete one at once (flotilla server delete)"
+                "\(now.id) was shrunk at the same time, and both members accept writes. Delete one of them "
+                    + "immediately (flotilla server delete)"
             )
         }
     }

@@ -5,10 +5,11 @@ import FlotillaWire
 
 struct StoreCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "store", abstract: "Starts stores, and has nodes join those of others.",
+        commandName: "store", abstract: "Starts, joins and inspects stores (clusters that nodes join one by one).",
         discussion: """
-            A store is a cluster that a node begins by itself and that others join. It is looked at from the first node of \
-            --endpoints. Its name is FLOTILLA_STORE_ID, or 'store', where none is given.
+            A store is a cluster that starts on a single node and grows as other nodes join it. These commands act on \
+            the first node in --endpoints. The store's name defaults to FLOTILLA_STORE_ID, or to 'store' if that \
+            variable is not set.
             """,
         subcommands: [
             Start.self, Stop.self, Join.self, Reset.self, Members.self, Nodes.self, Wait.self, List.self,
@@ -30,7 +31,7 @@ struct StoreCommand: ParsableCommand {
 
     struct Start: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Starts a store on the node: what was there, or a new one.")
+            abstract: "Starts a store on the node, creating the store if it does not exist.")
 
         @OptionGroup var target: Target
         @OptionGroup var kind: MachineOptions
@@ -49,7 +50,7 @@ struct StoreCommand: ParsableCommand {
     }
 
     struct Stop: ControlCommand {
-        static let configuration = CommandConfiguration(abstract: "Stops a store on the node; what it has stays.")
+        static let configuration = CommandConfiguration(abstract: "Stops a store on the node and keeps its data.")
 
         @OptionGroup var target: Target
         @OptionGroup var global: GlobalOptions
@@ -64,12 +65,12 @@ struct StoreCommand: ParsableCommand {
 
     struct Join: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Has the node join the store of another node; what its own store holds is discarded.",
+            abstract: "Joins the node to another node's store, discarding the data in its own store.",
             discussion: """
-                The node keeps what its store held for a week, where there is room (`flotilla-archiver discarded`).
+                The node keeps the discarded data for a week if disk space allows (see `flotilla-archiver discarded`).
                 """)
 
-        @Argument(help: ArgumentHelp("Where the other node listens.", valueName: "host:port")) var other: String
+        @Argument(help: ArgumentHelp("The address of the other node.", valueName: "host:port")) var other: String
         @OptionGroup var target: Target
         @OptionGroup var global: GlobalOptions
 
@@ -88,10 +89,10 @@ struct StoreCommand: ParsableCommand {
 
     struct Reset: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Takes the node out of a store, and deletes what it has of it.",
+            abstract: "Removes the node from a store, and deletes the node's copy of the data.",
             discussion: """
-                The node keeps what its store held for a week, where there is room (`flotilla-archiver discarded`). \
-                `flotilla-archiver restore --discarded` brings it back as a new cluster.
+                The node keeps the deleted data for a week if disk space allows (see `flotilla-archiver discarded`). \
+                `flotilla-archiver restore --discarded` restores the data as a new cluster.
                 """)
 
         @OptionGroup var target: Target
@@ -109,7 +110,7 @@ struct StoreCommand: ParsableCommand {
         static let configuration = CommandConfiguration(abstract: "Lists the members of a store.")
 
         @OptionGroup var target: Target
-        @Flag(help: "As the node knows them, without asking the leader.") var local = false
+        @Flag(help: "Show the node's local view instead of asking the leader.") var local = false
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
@@ -124,7 +125,7 @@ struct StoreCommand: ParsableCommand {
         static let configuration = CommandConfiguration(abstract: "Lists the nodes that have a member of a store.")
 
         @OptionGroup var target: Target
-        @Flag(help: "As the node knows them, without asking the leader.") var local = false
+        @Flag(help: "Show the node's local view instead of asking the leader.") var local = false
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
@@ -136,7 +137,7 @@ struct StoreCommand: ParsableCommand {
     }
 
     struct Wait: ControlCommand {
-        static let configuration = CommandConfiguration(abstract: "Waits until a store has a leader, and prints it.")
+        static let configuration = CommandConfiguration(abstract: "Waits for a store's leader and prints its name.")
 
         @OptionGroup var target: Target
         @OptionGroup var global: GlobalOptions
@@ -178,7 +179,7 @@ extension GlobalOptions {
         }
         let configuration = try clientConfiguration(context, about: name.description)
         guard let address = try addresses(context).first else {
-            throw ControlFailure(ControlFailure.usage, "no node is given")
+            throw ControlFailure(ControlFailure.usage, "specify a node with --endpoints")
         }
         let store = try await Store.connect(to: address, id: name, configuration: configuration)
         do {

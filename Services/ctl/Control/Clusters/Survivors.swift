@@ -38,17 +38,17 @@ struct Survivors {
     var objection: String? {
         // The same command may be repeated.
         if chosen.voters == 1, chosen.isLeader { return nil }
-        if let leader { return "\(leader.id) leads the cluster" }
+        if let leader { return "\(leader.id) is the leader of the cluster" }
         if let follower = all.first(where: { $0.leader.map { !answered.contains($0.node) } ?? false }) {
-            return "\(follower.id) follows the leader \(follower.leader.text), which is only unreachable from here"
+            return "\(follower.id) follows the leader \(follower.leader.text), which this client can't reach"
         }
         if areMajority, best.voters > 1 {
-            return "a majority answers, and can elect a leader: "
+            return "a majority is reachable and can elect a leader: "
                 + all.map { "\($0.id) (\($0.state))" }.joined(separator: ", ")
         }
         guard best.uid != chosen.uid else { return nil }
         let (term, index) = best.end
-        return "\(best.id) has the later log, with its last entry \(index) in term \(term): shrink to that one"
+        return "\(best.id) has a more recent Raft log (last entry \(index) in term \(term)): shrink to that member"
     }
 }
 
@@ -70,7 +70,7 @@ extension Survivors {
         let servers = answers.flatMap(\.servers)
         let named = servers.filter { $0.id == server && $0.cluster == cluster ?? $0.cluster }
         guard let chosen = named.first(where: { !$0.isLost }) ?? named.first else {
-            throw FlotillaError(.unknownServer, "node \(server.node) has no running server \(server)")
+            throw FlotillaError(.unknownServer, "node \(server.node) has no running member \(server)")
         }
         self.init(chosen: chosen, among: servers, answered: Set(answers.map(\.node)))
     }

@@ -45,6 +45,6 @@ extension RecordParser {
     /// Throws if an unfinished record is too long, before it fills the memory.
     func check(_ openBytes: Int, since line: Int) throws(FileFinding) {
         guard openBytes > FileRecord.textBytesMax else { return }
-        throw FileFinding(line: line, "a record begins here that has no end: is a line end or a quote missing?")
+        throw FileFinding(line: line, "the record that begins here is too long: is a newline or a quote missing?")
     }
 }

@@ -8,7 +8,7 @@ extension FileSurvey {
         let isObject = head.first { !" \t\r\n".utf8.contains($0) } == .openingBrace
         guard isPlainTSV, named == .csv || !isObject else { return RecordStyle(named) }
         notes.append(
-            FileFinding("is read as TSV, since each line has a TAB; --format \(named) reads what the name says"))
+            FileFinding("is read as TSV, since each line has a TAB; use --format \(named) to override this"))
         return .lines
     }
 
@@ -23,14 +23,14 @@ extension FileSurvey {
         let style = style(format, fileName: fileName, &notes)
         let encoding = try encoding(keepsBytes: style == .lines)
         if let line = strayLine, encoding == .windows1252 {
-            notes.append(FileFinding(line: line, "is no UTF-8: the file is read as code page 1252"))
+            notes.append(FileFinding(line: line, "is not UTF-8: the file is read as code page 1252"))
         }
         let parser: any RecordParser
         switch style {
         case .lines:
             if let line = strayLine, encoding == .utf8 {
                 notes.append(
-                    FileFinding(line: line, "is no UTF-8 and is stored as it is; --format tsv reads code page 1252"))
+                    FileFinding(line: line, "is not UTF-8 and is stored unchanged; --format tsv reads code page 1252"))
             }
             if encoding != .utf8 { notes.append(FileFinding("the file is read as UTF-16")) }
             parser = LineReader()

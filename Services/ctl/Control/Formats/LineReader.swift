@@ -49,7 +49,8 @@ struct LineReader: RecordParser {
         if tab == text.startIndex, text.allSatisfy({ $0 == .tab || $0 == .space }) { return nil }
         if isAll, let lineEnd = text.firstIndex(of: .carriageReturn), text[lineEnd...].contains(.tab) {
             let text =
-                "may be one value or lines that end with CR; --format tsv reads lines, a final LF makes it a value"
+                "may be one value or several lines that end with CR; use --format tsv for lines, or add a final "
+                + "LF for one value"
             throw FileFinding(line: line, text)
         }
         let record = try FileRecord(line: line, key: Array(text[..<tab]), value: Array(text[(tab + 1)...]))
@@ -61,11 +62,11 @@ struct LineReader: RecordParser {
     /// Adds a note if the line seems to come from a spreadsheet. The line is still stored literally.
     private mutating func note(_ record: FileRecord) {
         if record.key.isQuoted || record.value.isQuoted {
-            noted.add(line: line, "the quotes are stored too; --format tsv reads those of a spreadsheet")
+            noted.add(line: line, "the quotes are stored too; use --format tsv to remove spreadsheet quoting")
         } else if let titleLine, !record.value.isBlank {
-            noted.add(line: titleLine, "is stored without a value; --format tsv finds titles")
+            noted.add(line: titleLine, "is stored without a value; use --format tsv if it is a title")
         } else if record.namesColumns(isFirst: isFirst) {
-            noted.add(line: line, "is stored as a record; --format tsv reads names of columns")
+            noted.add(line: line, "is stored as a record; use --format tsv if it is a header row")
         } else if isFirst, record.value.contains(.tab), !record.value.isBlank {
             let isAtEnd = record.value.last { $0 != .space } == .tab
             noted.add(

@@ -28,7 +28,7 @@ struct ObjectReader: RecordParser {
                 // Concatenated files may have byte order marks between their objects.
                 markCount = (markCount + 1) % UTF8Text.mark.count
             } else if markCount > 0 {
-                throw FileFinding(line: line, "is no JSON object")
+                throw FileFinding(line: line, "is not a JSON object")
             } else if byte == .openingBrace {
                 object = [byte]
                 objectLine = line
@@ -38,21 +38,21 @@ struct ObjectReader: RecordParser {
             } else if byte == UInt8(ascii: "]") {
                 arrayLine = nil
             } else if !" \t\r\n,".utf8.contains(byte) {
-                throw FileFinding(line: line, "is no JSON object")
+                throw FileFinding(line: line, "is not a JSON object")
             }
         }
         if depth > 0 {
             try check(object.count, since: objectLine)
-            guard !isLast else { throw FileFinding(line: objectLine, "the object that begins here has no end") }
+            guard !isLast else { throw FileFinding(line: objectLine, "the object that begins here is never closed") }
         }
-        if isLast, markCount > 0 { throw FileFinding(line: lines.line, "is no JSON object") }
-        if isLast, let arrayLine { throw FileFinding(line: arrayLine, "the array that begins here has no end") }
+        if isLast, markCount > 0 { throw FileFinding(line: lines.line, "is not a JSON object") }
+        if isLast, let arrayLine { throw FileFinding(line: arrayLine, "the array that begins here is never closed") }
     }
 
     private mutating func follow(_ byte: UInt8, _ line: Int) throws(FileFinding) {
         if isInString {
             guard byte != .lineFeed, byte != .carriageReturn else {
-                throw FileFinding(line: line, "a text has no closing quote")
+                throw FileFinding(line: line, "a string has no closing quote")
             }
             if !isEscaped, byte == .quote { isInString = false }
             isEscaped = !isEscaped && byte == .backslash

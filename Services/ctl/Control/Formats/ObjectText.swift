@@ -82,10 +82,10 @@ enum ObjectText {
     private static func reason(_ error: any Error) -> String {
         switch error {
         case DecodingError.typeMismatch(_, let context):
-            "'\(context.codingPath.last?.stringValue ?? "")' is no text; put what is to be stored into quotes"
+            "'\(context.codingPath.last?.stringValue ?? "")' is not a string; put it in quotes"
         case DecodingError.dataCorrupted(let context):
-            context.codingPath.last.map { "'\($0.stringValue)' is no Base64" } ?? "is no valid JSON"
-        default: "is no valid JSON"
+            context.codingPath.last.map { "'\($0.stringValue)' is not valid Base64" } ?? "is not valid JSON"
+        default: "is not valid JSON"
         }
     }
 

@@ -41,14 +41,14 @@ struct TableLayout: Equatable, Sendable {
             return layout
         }
         guard isWhole || samples.count == 1 || samples.contains(where: { !$0.rows.isEmpty }) else {
-            let text = "the first record is too long to tell what stands between its cells; \(hint(separators[0]))"
+            let text = "the first record is too long to detect the separator; \(hint(separators[0]))"
             throw FileFinding(line: lastTitleLine + 1, text)
         }
         let fitting = samples.filter(\.hasPairs)
         if fitting.count > 1 {
             let line = fitting[0].rows[0].line
             let all = fitting.map { "'\($0.separatorText)'" }.joined(separator: " or ")
-            throw FileFinding(line: line, "\(all) may stand between key and value; \(hint(fitting[0].separator))")
+            throw FileFinding(line: line, "the separator could be \(all); \(hint(fitting[0].separator))")
         }
         let sample = fitting.first ?? samples[0]
         var layout = TableLayout(separator: sample.separator, lastTitleLine: lastTitleLine)
@@ -71,7 +71,7 @@ struct TableLayout: Equatable, Sendable {
             throw FileFinding(line: row.line, "has no value; remove it if it is a title, else \(hint(separator))")
         }
         guard !row.hasSpaces else {
-            let text = "has a space before the value; \(hint(separator)), with such a space if it belongs to no value"
+            let text = "has a space before the value; \(hint(separator)), with the same space if it is only padding"
             throw FileFinding(line: row.line, text)
         }
     }
@@ -117,9 +117,9 @@ struct TableSample {
             guard above.isTitle else {
                 throw FileFinding(
                     line: above.line,
-                    "stands above the names of the columns in line \(row.line), and is no title; remove one of them")
+                    "is above the header row in line \(row.line), but is not a title; remove one of the two lines")
             }
-            layout.notes.add(line: above.line, "all above line \(row.line) is taken for a title, and is left out")
+            layout.notes.add(line: above.line, "everything above line \(row.line) is skipped as a title")
         }
         try layout.take(namesOf: row)
         return layout

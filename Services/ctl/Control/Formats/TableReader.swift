@@ -20,7 +20,7 @@ struct TableReader: RecordParser {
         try check(rows.open.byteCount, since: rows.open.line)
         for row in whole where row.line > layout.lastTitleLine && row.filledCount > 0 {
             if try repeatsNames(row) {
-                noted.add(line: row.line, "names the columns again; such rows are left out")
+                noted.add(line: row.line, "repeats the header row; such rows are left out")
                 continue
             }
             if row.hadMark { noted.addSkippedMark(line: row.line) }
@@ -40,11 +40,11 @@ struct TableReader: RecordParser {
             {
                 return false
             }
-            throw FileFinding(line: row.line, "names other columns than the rows above it have; import each file alone")
+            throw FileFinding(line: row.line, "is a header row with different columns; import each file separately")
         }
         guard !layout.hasTitle else {
             throw FileFinding(
-                line: row.line, "names the columns again, and may have a title above it; import each file alone")
+                line: row.line, "repeats the header row, and may have a title above it; import each file separately")
         }
         return true
     }
@@ -79,7 +79,7 @@ struct TableReader: RecordParser {
             return record
         }
         guard let key = EscapedText.decode(key), let value = EscapedText.decode(value) else {
-            throw FileFinding(line: row.line, "there is a backslash before something that it means nothing with")
+            throw FileFinding(line: row.line, "has an invalid escape sequence after a backslash")
         }
         return try FileRecord(line: row.line, key: key, value: value)
     }

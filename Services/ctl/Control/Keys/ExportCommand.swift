@@ -11,28 +11,31 @@ extension FileFormat: ExpressibleByArgument {
 struct ExportCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "export",
-        abstract: "Writes keys and values into a file, which import takes back byte for byte.",
+        abstract: "Writes keys and values to a file that 'import' can restore byte for byte.",
         discussion: """
-            CSV is for spreadsheets, JSON Lines for other programs. Pages are read one by one; each is consistent, all \
-            together are a snapshot only of a tree. The file gets its name when all of it is there.
+            Use CSV for spreadsheets and JSON Lines for other applications. Keys are read in pages. For a tree, the \
+            pages form one consistent snapshot; for a kv cluster, only each individual page is consistent. The file \
+            appears under its name only when the export is complete.
             """)
 
     @Argument(help: ArgumentHelp("The file; - for standard output.", valueName: "file")) var file: String
-    @Option(help: ArgumentHelp("tsv, csv or jsonl; by default what the file's name ends with, else tsv."))
+    @Option(help: ArgumentHelp("The file format: tsv, csv or jsonl (default: from the file extension, or tsv)."))
     var format: FileFormat?
-    @Option(help: "Only keys that begin with this.") var prefix = ""
-    @Flag(help: "Leave out keys with a lifetime, which an import would make permanent.") var permanentOnly = false
-    @Flag(help: "Replace the file if there is one.") var overwrite = false
+    @Option(help: "Export only keys with this prefix.") var prefix = ""
+    @Flag(help: "Skip keys with a lifetime, such as a TTL. An import would make those keys permanent.")
+    var permanentOnly = false
+    @Flag(help: "Replace the file if it exists.") var overwrite = false
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
         if format != nil { return }
         let name = file.lowercased()
         guard !name.hasSuffix(".json") else {
-            throw ValidationError("a .json file holds one value; end the name with .jsonl, or say --format jsonl")
+            throw ValidationError(
+                "export writes JSON Lines, not .json; end the name with .jsonl, or use --format jsonl")
         }
         if let ending = Self.otherEndings.first(where: { name.hasSuffix($0) }) {
-            throw ValidationError("export writes no \(ending) file; end the name with .csv, .tsv or .jsonl")
+            throw ValidationError("export can't write \(ending) files; end the name with .csv, .tsv or .jsonl")
         }
     }
 

@@ -7,23 +7,27 @@ import Foundation
 struct ImportCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "import",
-        abstract: "Stores the keys and values of a file.",
+        abstract: "Imports keys and values from a file.",
         discussion: """
-            TSV has key TAB value a line, CSV a table with the columns key and value, JSON Lines objects with the names \
-            key and value. All of a file is checked before its first record is stored. Standard input, or another pipe, is \
-            stored as it comes, and may have no end: the import ends at the first line that can't be used, and those before \
-            it are stored. With --format, it too is checked to its end first. An import that was interrupted, or that a \
-            cluster refused to go on with, can be repeated: what is stored already is stored again.
+            In TSV, each line has a key, a TAB and a value. CSV has the columns 'key' and 'value'. In JSON Lines, each \
+            object has the fields 'key' and 'value'.
+
+            A file is validated completely before any record is stored. Records from standard input or another pipe \
+            are stored as they arrive: the import stops at the first invalid line, and earlier records remain stored. \
+            With --format, piped input is also validated completely first.
+
+            You can repeat an interrupted or failed import. Doing so writes all records again.
             """)
 
     @Argument(help: ArgumentHelp("The file; - for standard input.", valueName: "file")) var file: String
     @Option(
         help: """
-            tsv, csv or jsonl; by default what the file's name ends with, else TSV that is taken literally. With tsv, quotes and \
-            titles are read as a spreadsheet writes them.
+            The file format: tsv, csv or jsonl (default: from the file extension, or TSV). TSV is read literally \
+            unless you specify --format tsv, which interprets quotes, titles and header rows as a spreadsheet writes \
+            them.
             """)
     var format: FileFormat?
-    @Flag(help: "Check the file, and store nothing.") var dryRun = false
+    @Flag(help: "Validate the file without storing anything.") var dryRun = false
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {

@@ -61,7 +61,7 @@ final class InputFile: Sendable {
                 bytes += piece
             }
             throw ControlFailure(
-                ControlFailure.usage, "\(name(path)) has more than \(limit) bytes, the limit of a value")
+                ControlFailure.usage, "\(name(path)) has more than \(limit) bytes, the maximum size of a value")
         }
     }
 
@@ -102,7 +102,7 @@ final class InputFile: Sendable {
             var piece = memory
             repeat {
                 do { byteCount += try file.writeAll(piece) } catch {
-                    throw ControlFailure(ControlFailure.refused, "can't keep \(name) in \(directory): \(error)")
+                    throw ControlFailure(ControlFailure.refused, "can't buffer \(name) in \(directory): \(error)")
                 }
                 piece = try next(of: source, name)
             } while !piece.isEmpty

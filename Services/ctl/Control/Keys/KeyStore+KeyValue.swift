@@ -10,7 +10,7 @@ struct KeyValueKeys: KeyStore {
     func command(for command: KeyValue.Command, seconds: Int?) throws -> KeyValue.Command {
         guard seconds != nil else { return command }
         throw ControlFailure(
-            ControlFailure.refused, "cluster '\(cluster.name)' runs the machine 'kv'; --ttl needs 'tree'")
+            ControlFailure.refused, "cluster '\(cluster.name)' runs the state machine 'kv'; --ttl needs 'tree'")
     }
 
     func meaning(of reply: KeyValue.Reply) -> KeyValue.Reply { reply }
@@ -30,7 +30,8 @@ struct KeyValueKeys: KeyStore {
             let page = KeyValue.Query.list(
                 prefix: Array(prefix.utf8), after: after, limit: min(left, Limits.listKeys))
             guard case .page(let items, let more) = try await cluster.query(page) else {
-                throw ControlFailure(ControlFailure.refused, "the cluster answered something else than a page")
+                throw ControlFailure(
+                    ControlFailure.refused, "the cluster returned an unexpected result for a list query")
             }
             try body(items)
             left -= items.count

@@ -32,7 +32,7 @@ struct TreeKeys: KeyStore {
         case .transaction(false, let outcomes):
             guard case .page(let page)? = outcomes.first else { fallthrough }
             return .conflict(current: page.items.first.map { KeyValue.Item($0).index })
-        default: return .refused("the tree's reply does not fit the request")
+        default: return .refused("the tree returned an unexpected result for this request")
         }
     }
 

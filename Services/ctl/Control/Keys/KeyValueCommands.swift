@@ -18,24 +18,25 @@ extension QueryConsistency: ExpressibleByArgument {
 struct PutCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "put", abstract: "Stores a value under a key.",
-        discussion: "A value from a file or from standard input is stored byte for byte, with its last line end.")
+        discussion: "A value from a file or standard input is stored byte for byte, including any final newline.")
 
     @Argument(help: "The key.") var key: String
     @Argument(help: "The value.") var value: String?
-    @Option(help: ArgumentHelp("Take the value from a file; - for standard input.", valueName: "file"))
+    @Option(help: ArgumentHelp("Read the value from a file; - for standard input.", valueName: "file"))
     var file: String?
     @Option(
         help: ArgumentHelp(
-            "Only if the key's last put has this index; 0: only if the key is absent.", valueName: "index"))
+            "Write only if the key was last written at this index. With 0, write only if the key does not exist.",
+            valueName: "index"))
     var ifIndex: UInt64?
-    @Option(help: ArgumentHelp("Delete the key after so many seconds. Only a tree can.", valueName: "seconds"))
+    @Option(help: ArgumentHelp("Delete the key after this many seconds (trees only).", valueName: "seconds"))
     var ttl: Int?
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
-        if let ttl, ttl < 1 { throw ValidationError("--ttl \(ttl): a number from 1 on is needed") }
+        if let ttl, ttl < 1 { throw ValidationError("--ttl \(ttl): must be at least 1") }
         guard (value == nil) != (file == nil) else {
-            throw ValidationError("either a value is needed, or --file with the name of a file that has it")
+            throw ValidationError("specify either a value or --file")
         }
     }
 
@@ -64,11 +65,11 @@ struct PutCommand: ControlCommand {
 
 struct GetCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "get", abstract: "Prints the value of a key and a line end; exits with 1 when there is none.",
-        discussion: "On a terminal control characters are escaped; elsewhere the value is printed as it is.")
+        commandName: "get", abstract: "Prints the value of a key. Exits with 1 if the key does not exist.",
+        discussion: "The value is followed by a newline. Control characters are escaped only on a terminal.")
 
     @Argument(help: "The key.") var key: String
-    @Option(help: "How fresh the answer must be (default consistent).") var consistency: QueryConsistency?
+    @Option(help: "The consistency level of the read (default: consistent).") var consistency: QueryConsistency?
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {
@@ -89,7 +90,7 @@ struct GetCommand: ControlCommand {
 
 struct DeleteCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "delete", abstract: "Removes a key; exits with 1 when it is not there.")
+        commandName: "delete", abstract: "Deletes a key. Exits with 1 if the key does not exist.")
 
     @Argument(help: "The key.") var key: String
     @OptionGroup var global: GlobalOptions

@@ -7,22 +7,21 @@ import NIOCore
 struct ListCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
-        abstract: "Prints keys and values in the order of the keys, key TAB value a line.",
+        abstract: "Prints keys and values in key order, one TAB-separated pair per line.",
         discussion: """
-            Pages are read one by one; each is consistent, all together are a snapshot only of a tree. \
-            On a terminal, a backslash stands \
-            before what can't be seen there, as \\n for a line end; elsewhere keys and values are printed as they are. To \
-            keep them in a file, use export.
+            Keys are read in pages. For a tree, the pages form one consistent snapshot; for a kv cluster, only each \
+            individual page is consistent. On a terminal, unprintable characters are escaped, such as \\n for a \
+            newline. Otherwise, keys and values are printed unchanged. To save them to a file, use 'export'.
             """)
 
-    @Option(help: "Only keys that begin with this.") var prefix = ""
-    @Option(help: ArgumentHelp("Only so many keys, the first ones; all by default.", valueName: "count"))
+    @Option(help: "List only keys with this prefix.") var prefix = ""
+    @Option(help: ArgumentHelp("The maximum number of keys to list (default: all).", valueName: "count"))
     var limit: Int?
-    @Flag(help: "Write keys and values as on a terminal.") var escape = false
+    @Flag(help: "Escape unprintable characters even if the output is not a terminal.") var escape = false
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
-        if let limit, limit < 1 { throw ValidationError("--limit \(limit): a number from 1 on is needed") }
+        if let limit, limit < 1 { throw ValidationError("--limit \(limit): must be at least 1") }
     }
 
     func execute(_ context: ControlContext) async throws {

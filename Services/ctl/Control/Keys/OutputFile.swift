@@ -35,7 +35,7 @@ struct OutputFile {
                 return
             }
             guard !isThere || status.st_size == 0 || replaces else {
-                throw ControlFailure(ControlFailure.refused, "\(path) is there already; --overwrite replaces it")
+                throw ControlFailure(ControlFailure.refused, "\(path) already exists; --overwrite replaces it")
             }
             // Keep a symbolic link, and replace its target.
             let path = URL(fileURLWithPath: path).resolvingSymlinksInPath().path

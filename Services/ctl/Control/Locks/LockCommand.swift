@@ -13,52 +13,57 @@ struct LockCommand: ControlCommand {
 
     static let configuration = CommandConfiguration(
         commandName: "lock",
-        abstract: "Runs a command while nobody else has a lock, and ends with its status.",
+        abstract: "Runs a command while holding a lock, and exits with the command's status.",
         discussion: """
-            The cluster, which --cluster names, must have the state machine locks. The command finds the token of its grant in \
-            FLOTILLA_LOCK_TOKEN: it is higher than that of every grant before, so that whatever the lock protects can refuse a lower \
-            one.
+            Use --cluster to select a cluster that runs the locks state machine. The command receives a fencing token \
+            in FLOTILLA_LOCK_TOKEN. Each token is higher than all earlier tokens, so the protected resource can reject \
+            requests from an earlier holder.
 
-            The lock is held until the command has ended, and all processes that it has started. SIGINT, SIGTERM and SIGHUP are \
-            passed on to them. Signals that were ignored at the start, as under nohup, stay ignored.
+            The lock is held until the command and all of its child processes have exited. SIGINT, SIGTERM and SIGHUP \
+            are forwarded to these processes, except for signals that were ignored at startup, as under nohup. The \
+            processes receive SIGTERM if 'flotilla lock' is killed, or is suspended or disconnected from the nodes for \
+            most of the lease. SIGKILL follows after --grace, and always before the lease expires.
 
-            They get SIGTERM when this process is killed, or has been suspended or cut off from the nodes for most of the lease. \
-            SIGKILL follows after --grace, and always before the lease ends.
+            Signals do not reach daemons that leave the session (as with setsid) or processes of other users (as with \
+            sudo). On macOS, signals reach only the command's process group or, on a terminal, only the command \
+            itself.
 
-            Out of reach are daemons, which leave the session as setsid does, and processes of other users, as under sudo. On macOS \
-            only the command's process group is reached, and at a terminal only the command itself.
-
-            Statuses of its own: 123 the lock was lost and the command ended; 124 others had the lock for longer than --wait; 125 the \
-            lock could not be had, and nothing was run; 126 the command can't be run; 127 there is no such command; 2 bad usage; 128 and \
-            the signal's number where a signal ended the command, or the wait for the lock.
+            Exit codes, in addition to those of the command:
+            2: Invalid usage.
+            123: The lock was lost, and the command was terminated.
+            124: The lock was not acquired within --wait.
+            125: An error prevented acquiring the lock. The command was not run.
+            126: The command could not be executed.
+            127: The command was not found.
+            128+N: Signal N terminated the command or interrupted the wait for the lock.
             """)
 
-    @Argument(help: "The lock.") var lock: String
+    @Argument(help: "The lock's name.") var lock: String
     @Argument(parsing: .postTerminator, help: "The command with its arguments, after '--'.") var command: [String]
     @Option(
-        help: ArgumentHelp("How long to wait while others have the lock; for ever by default.", valueName: "seconds"))
+        help: ArgumentHelp("How long to wait for the lock (default: no limit).", valueName: "seconds"))
     var wait: Double?
-    @Option(help: ArgumentHelp("The longest time between SIGTERM and SIGKILL.", valueName: "seconds"))
+    @Option(help: ArgumentHelp("The maximum time between SIGTERM and SIGKILL.", valueName: "seconds"))
     var grace: Double = 10
     @Option(
         help: ArgumentHelp(
-            "How long the lock outlives this process, 1 to 3600; the nodes' session-lease-seconds by default.",
+            "How long the lock stays held if this process dies, 1 to 3600 (default: the nodes' session-lease-seconds).",
             valueName: "seconds"))
     var lease: Double?
-    @Option(help: ArgumentHelp("What others see as the lock's holder; host:pid by default.", valueName: "text"))
+    @Option(help: ArgumentHelp("The holder name that other clients see (default: host:pid).", valueName: "text"))
     var name: String?
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
         guard !command.isEmpty else { throw ValidationError("There must be a command after '--'.") }
         guard (1...Limits.nameBytes).contains(lock.utf8.count) else {
-            throw ValidationError("The name of a lock has 1 to \(Limits.nameBytes) bytes.")
+            throw ValidationError("The name of a lock must be 1 to \(Limits.nameBytes) bytes long.")
         }
         for seconds in [wait, grace].compactMap(\.self) where !(0...1e9).contains(seconds) {
-            throw ValidationError("\(seconds) seconds: a number from 0 on is needed")
+            throw ValidationError("--wait and --grace must be 0 to 1000000000 seconds, not \(seconds)")
         }
-        guard (1...3_600).contains(lease ?? 1) else { throw ValidationError("--lease: 1 to 3600 seconds") }
-        guard (1...128).contains(name?.utf8.count ?? 1) else { throw ValidationError("--name: 1 to 128 bytes") }
+        guard (1...3_600).contains(lease ?? 1) else { throw ValidationError("--lease must be 1 to 3600 seconds") }
+        guard (1...128).contains(name?.utf8.count ?? 1) else { throw ValidationError("--name must be 1 to 128 bytes") }
     }
 
     func execute(_ context: ControlContext) async throws {
@@ -76,13 +81,13 @@ struct LockCommand: ControlCommand {
                 }
             }
         } catch let lost as LockLost {
-            throw ControlFailure(Status.lost, "\(lost); the command was ended")
+            throw ControlFailure(Status.lost, "\(lost); the command was terminated")
         } catch let error as FlotillaError {
             let isLate = wait != nil && error.code == .timeout
             throw ControlFailure(isLate ? Status.late : Status.unavailable, reporting: error)
         }
         guard !ending.isForced else {
-            throw ControlFailure(Status.lost, "lock '\(lock)' was not renewed in time; the command was ended")
+            throw ControlFailure(Status.lost, "lock '\(lock)' was not renewed in time; the command was terminated")
         }
         guard ending.status == 0 else { throw ProgramEnded(status: ending.status) }
     }

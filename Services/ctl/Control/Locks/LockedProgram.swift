@@ -39,7 +39,7 @@ final class LockedProgram: Sendable {
             }
             defer { group.cancelAll() }
             return try await child.ended { [context] in
-                context.errors.line("flotilla: the command has ended; waiting for the processes that it has started")
+                context.errors.line("flotilla: the command has exited; waiting for the processes that it has started")
             }
         }
     }

@@ -6,19 +6,21 @@ import Synchronization
 struct DoctorCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "doctor",
-        abstract: "Looks at every byte of a stopped node's data directory and tells what is wrong.",
+        abstract: "Checks a stopped node's data directory for corruption and other problems.",
         discussion: """
-            It only reads: nothing is made, changed or removed. Each line of the output is a problem or a note, with \
-            file and offset, the server and the entries that it concerns, and what to do about it; the last line \
-            counts. Exit codes: 0 nothing is wrong; 1 there are problems, or a node runs on the directory; 2 bad usage.
+            The command reads all data and changes nothing. Each output line is a problem or a note, with the file and \
+            offset, the affected member and log entries, and the recommended action. The last line is a summary.
+
+            Exits with 0 if there are no problems, with 1 if there are problems or a running node is using the \
+            directory, and with 2 for invalid usage.
             """)
 
     @Argument(help: ArgumentHelp("The node's data directory.", valueName: "data-dir")) var directory: String
     @Option(
         help: ArgumentHelp(
-            "The directory of the write-ahead log, if it has one of its own (wal-data-dir).", valueName: "dir"))
+            "The directory of the write-ahead log, if the node sets wal-data-dir.", valueName: "dir"))
     var walDir: String?
-    @Option(help: ArgumentHelp("How results are written: text or json.", valueName: "format"))
+    @Option(help: ArgumentHelp("The output format: text or json.", valueName: "format"))
     var output: OutputFormat = .text
 
     func validate() throws {

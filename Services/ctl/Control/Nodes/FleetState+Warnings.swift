@@ -10,7 +10,9 @@ extension FleetState {
         let short = clusters.compactMap(\.leading).filter { $0["short"] == 1 }
         let reasons = Dictionary(grouping: short, by: \.note).sorted { $0.key < $1.key }
         var warnings = reasons.prefix(10).map { "\(names($0.value.map(\.cluster))): \($0.key)" }
-        if reasons.count > 10 { warnings.append("\(short.count) clusters are short in all (flotilla cluster list)") }
+        if reasons.count > 10 {
+            warnings.append("\(short.count) clusters are under-replicated in total (flotilla cluster list)")
+        }
         let single = clusters.filter { $0.leading?["wanted_voters"] == 1 && $0.leading?["managed"] == 0 }.map(\.name)
         if nodes.count >= 3, !single.isEmpty {
             warnings.append("these clusters have one voter (flotilla cluster resize NAME --size 3): \(names(single))")
@@ -18,12 +20,14 @@ extension FleetState {
         let alone = nodes.filter { $0["configured_peers"] == 0 && !$0.peers.isEmpty }.map(\.node.name)
         if !alone.isEmpty {
             warnings.append(
-                "these nodes have no 'peers', and would not find their fleet with an empty disk: \(names(alone))")
+                "these nodes have no 'peers' setting, and would not find their fleet if restarted with an empty "
+                    + "data directory: \(names(alone))")
         }
         let cutOff = nodes.filter { $0["catalogue_unreachable"] == 1 }.map(\.node.name)
         if !cutOff.isEmpty {
             warnings.append(
-                "these nodes reach no leader of the catalogue of names, and create no clusters: \(names(cutOff))")
+                "these nodes can't create clusters, because they can't reach a leader of the catalogue of "
+                    + "names: \(names(cutOff))")
         }
         return warnings
     }

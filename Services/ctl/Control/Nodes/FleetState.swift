@@ -48,7 +48,7 @@ struct FleetState: Sendable {
     func answer(of name: NodeName) throws -> NodeOverview {
         if let node = overview(of: name) { return node }
         let reason = silent.first { $0.name == name }?.description
-        throw ControlFailure(ControlFailure.unavailable, reason ?? "no node that answers knows a node named \(name)")
+        throw ControlFailure(ControlFailure.unavailable, reason ?? "no reachable node knows a node named \(name)")
     }
 
     /// Returns a node's overview; `nil` if the node has not answered.
@@ -93,7 +93,8 @@ struct FleetState: Sendable {
         for name in names ?? [] {
             _ = try answer(of: name)
             guard mark(of: name) == .active else {
-                throw ControlFailure(ControlFailure.refused, "node \(name) is \(mark(of: name)), and gets no members")
+                throw ControlFailure(
+                    ControlFailure.refused, "node \(name) is \(mark(of: name)), and does not accept new members")
             }
         }
     }

@@ -19,8 +19,8 @@ struct MemberMover: Sendable {
 
     /// Why a member can't be moved.
     static func noFreeNode(_ name: ClusterName, _ from: NodeName) -> String {
-        "it has a member on each node that could take another (if it can do with one less: flotilla member remove "
-            + "\(name)@\(from) --delete, or flotilla cluster resize)"
+        "the cluster already has a member on every eligible node (to run with one member fewer: flotilla member "
+            + "remove \(name)@\(from) --delete, or flotilla cluster resize)"
     }
 
     let client: FlotillaClient
@@ -145,7 +145,9 @@ struct MemberMover: Sendable {
             added = try await cluster.addMember(
                 on: target, role: old.role == .nonVoter ? .nonVoter : .promotable(target: .zero))
         } catch let error as FlotillaError where error.code == .outcomeUnknown {
-            throw FlotillaError(.refused, "\(name)@\(target) may have been added; if so, remove one: \(error.message)")
+            throw FlotillaError(
+                .refused,
+                "\(name)@\(target) may have been added; if so, remove either it or the old member: \(error.message)")
         }
         do {
             try await awaitCatchUp(of: added)

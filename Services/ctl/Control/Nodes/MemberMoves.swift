@@ -56,7 +56,7 @@ struct MemberMoves {
     func report(_ context: ControlContext, _ output: OutputFormat) throws {
         if output == .json { try context.json(MovesView(self)) }
         try check(
-            summary: "\(done.count.counted("member")) moved, \(failures.count) not; run the command again to go on")
+            summary: "\(done.count.counted("member")) moved, \(failures.count) not; run the command again to continue")
     }
 
     /// Ends a dry run: prints the planned moves, and throws if some member has nowhere to go.

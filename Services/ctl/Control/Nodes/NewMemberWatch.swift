@@ -33,11 +33,11 @@ struct NewMemberWatch {
         let node = new.id.node
         let overview: NodeOverview
         do { overview = try await client.overview(of: node) } catch let error as FlotillaError {
-            return "node \(node) does not answer: \(error.message)"
+            return "node \(node) does not respond: \(error.message)"
         }
         if overview.values.contains(NamedValue("wal_disk_full", 1)) { return "the disk of node \(node) is full" }
         guard let found = Self.server(new, in: overview) else {
-            return "node \(node) has not taken the new member; its log may say why"
+            return "node \(node) has not started the new member; check the node's log output"
         }
         if found.state == "halted" || found.state == "stopped" { return "\(new.id) is \(found.state) \(found.note)" }
         // If the leader is silent, the next request for the members fails or finds another one.
@@ -48,6 +48,6 @@ struct NewMemberWatch {
         }
         guard new.isVoter, found["applied_index"] ?? 0 >= found["commit_index"] ?? 0 else { return nil }
         checksWithVote += 1
-        return checksWithVote < 3 ? nil : "too few members are up to do without the old one"
+        return checksWithVote < 3 ? nil : "too few members are up to remove the old member safely"
     }
 }

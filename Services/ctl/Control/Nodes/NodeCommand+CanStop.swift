@@ -7,16 +7,18 @@ extension NodeCommand {
     struct CanStop: ControlCommand {
         static let configuration = CommandConfiguration(
             commandName: "can-stop",
-            abstract: "Tells whether a node may stop now: exits with 0 if it may, with 1 if it must not.",
+            abstract: "Checks whether a node can be stopped safely. Exits with 0 if so, and with 1 if not.",
             discussion: """
-                A node may stop if each cluster with a vote there has a majority without it, which has the log. Clusters \
-                that would have none are listed. Ask before you stop or upgrade a node: \
-                flotilla node can-stop n2 --wait && systemctl restart flotilla-node
+                A node can be stopped if every cluster with a voter on that node has an up-to-date majority on other \
+                nodes. The command lists the clusters that would lose quorum. Run it before you stop, restart or \
+                upgrade a node, for example:
+
+                flotilla node can-stop n2 --wait && flotilla node drain n2
                 """)
 
         @OptionGroup var target: Target
-        @Flag(help: "Wait until it may, for as long as --timeout says; for ten minutes by default.") var wait = false
-        @Flag(help: "Don't count clusters with one or two voters. They stop with any node that they have.")
+        @Flag(help: "Wait until the node can be stopped, up to --timeout (default: 10 minutes).") var wait = false
+        @Flag(help: "Ignore clusters with one or two voters, which lose quorum when any voter stops.")
         var ignoreSmall = false
         @OptionGroup var global: GlobalOptions
 

@@ -8,18 +8,21 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Moves all members of a node to other nodes, so that it can be retired.",
             discussion: """
-                The node is marked as leaving, and gets no new members. Each cluster first gets a new member, which copies the \
-                data, and then loses the old one. Clients notice nothing. If the command is interrupted, run it again. Once the \
-                node has shown that it has no servers, stop it for good and run 'flotilla node forget'. If the node is down, its \
-                members are moved all the same, but the command exits with 5: the node may have clusters that no other knows.
+                The node is marked as leaving and receives no new members. Each cluster adds a new member, waits for \
+                it to copy the data, and then removes the old member. The clusters stay available. If the command is \
+                interrupted, run it again. When the command reports that the node has no members, stop the node \
+                permanently and run 'flotilla node forget'.
+
+                If the node is down, its members are still moved, but the command exits with 5, because the node may \
+                host clusters that no other node knows about.
                 """)
 
         @OptionGroup var target: Target
-        @Option(help: ArgumentHelp("The nodes that get the members; all others by default.", valueName: "n4,n5"))
+        @Option(help: ArgumentHelp("The destination nodes (default: all other nodes).", valueName: "n4,n5"))
         var to: String?
-        @Option(help: ArgumentHelp("How many clusters are moved at a time.", valueName: "number")) var parallel = 4
+        @Option(help: ArgumentHelp("The number of clusters to move at a time.", valueName: "number")) var parallel = 4
         @Flag(help: "Only print what would be moved.") var dryRun = false
-        @Flag(help: "Have the node take members again. Moves that have begun are finished, and none is undone.")
+        @Flag(help: "Let the node accept members again. Moves in progress still finish, and no move is undone.")
         var cancel = false
         @OptionGroup var global: GlobalOptions
 
@@ -28,10 +31,10 @@ extension NodeCommand {
 
         func validate() throws {
             if try GlobalOptions.nodes(to, of: "--to")?.map(\.description) == [target.node] {
-                throw ValidationError("--to names only the node that is to leave")
+                throw ValidationError("--to must include a node other than the one being decommissioned")
             }
             try ParallelOption.check(parallel)
-            if cancel, dryRun || to != nil { throw ValidationError("--cancel excludes --to and --dry-run") }
+            if cancel, dryRun || to != nil { throw ValidationError("--cancel can't be used with --to or --dry-run") }
         }
 
         func execute(_ context: ControlContext) async throws {
@@ -56,7 +59,8 @@ extension NodeCommand {
                 let (moves, last) = try await moveAll(from: name, to: targets, state, client, context)
                 do { try moves.report(context, global.output) } catch var failure as ControlFailure {
                     failure.advice =
-                        "\(name) is still leaving, and gets no members. To undo that: flotilla node decommission \(name) --cancel"
+                        "\(name) is still leaving, and does not accept new members. To undo that: flotilla node "
+                        + "decommission \(name) --cancel"
                     throw failure
                 }
                 do { try await confirm(name, last, client, context) } catch let error as FlotillaError {
@@ -67,7 +71,8 @@ extension NodeCommand {
         }
 
         private static func neverMet(_ name: NodeName) -> String {
-            "the fleet has never met \(name), and no cluster has a member there: remove it from the setting 'peers' of all nodes"
+            "\(name) has never connected to the fleet, and no cluster has a member there: remove it from the "
+                + "setting 'peers' of all nodes"
         }
 
         private func reactivate(_ name: NodeName, _ client: FlotillaClient, _ context: ControlContext) async throws {
@@ -140,7 +145,8 @@ extension NodeCommand {
             guard naming.isEmpty else {
                 throw ControlFailure(
                     ControlFailure.unknown,
-                    "these clusters still name \(name); run the command again: \(naming.joined(separator: " "))")
+                    "these clusters still have a member on \(name); run the command again: "
+                        + "\(naming.joined(separator: " "))")
             }
             guard let node = state.overview(of: name) else {
                 if state.row(of: name) == nil, state.roster?[NodeID(standInFor: name)] != nil {
@@ -150,17 +156,17 @@ extension NodeCommand {
                 let holders = others.isEmpty ? "it has" : "it and \(others.joined(separator: ", ")) have"
                 throw ControlFailure(
                     ControlFailure.incomplete,
-                    "no cluster that can be seen has a member on \(name), but \(name) does not answer, and clusters that only "
-                        + "\(holders) can't be seen. Repeat this when it is back. If it is gone for good: flotilla node forget "
-                        + "\(name) --force")
+                    "no reachable cluster has a member on \(name), but \(name) does not respond, so clusters "
+                        + "that only \(holders) can't be checked. Run the command again when the node is back. If it "
+                        + "has failed permanently: flotilla node forget \(name) --force")
             }
             let left = node.servers.filter { $0.state != "removed" }
             guard left.isEmpty else {
                 let list = left.map { "\($0.id) (\($0.state))" }.joined(separator: ", ")
                 throw ControlFailure(
                     ControlFailure.refused,
-                    "\(name) still has servers that can't be moved; delete them if they are not needed (flotilla server "
-                        + "delete): \(list)")
+                    "\(name) still has members that can't be moved; delete them if they are not needed "
+                        + "(flotilla server delete): \(list)")
             }
             for server in node.servers { try await client.deleteServer(server.id, uid: server.uid) }
             let isMarked = try await client.markNodeAsEmpty(name)
@@ -175,6 +181,6 @@ extension NodeCommand {
 /// The option `--parallel`: how many clusters are moved at a time.
 enum ParallelOption {
     static func check(_ parallel: Int) throws {
-        guard (1...64).contains(parallel) else { throw ValidationError("--parallel \(parallel): 1 to 64") }
+        guard (1...64).contains(parallel) else { throw ValidationError("--parallel \(parallel): must be 1 to 64") }
     }
 }

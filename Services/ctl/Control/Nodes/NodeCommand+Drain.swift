@@ -6,12 +6,14 @@ import FlotillaWire
 extension NodeCommand {
     struct Drain: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Has other nodes lead all clusters that a node leads.",
+            abstract: "Transfers leadership of all clusters from a node to other nodes.",
             discussion: """
-                So nobody waits for an election when the node stops. It is done when the command ends; exits with 1 when \
-                the node still leads clusters, and lists them. Until its restart or 'flotilla node undrain', and for ten \
-                minutes at most, the node gets no leaders, unless no other member can lead. The command tries for as long as --timeout says, for a \
-                minute by default.
+                Drain a node before you stop it, so that clients do not have to wait for elections. The command waits \
+                for the transfers, up to --timeout (default: 1 minute). If the node is still the leader of any \
+                clusters, the command lists them and exits with 1.
+
+                A member on a drained node becomes leader only if no other member can. The node stays drained until it \
+                restarts, until you run 'flotilla node undrain', or for 10 minutes at most.
                 """)
 
         @OptionGroup var target: Target
@@ -28,7 +30,7 @@ extension NodeCommand {
             guard left.isEmpty else {
                 let list = left.map { "\($0.cluster) (\($0.reason))" }.joined(separator: ", ")
                 throw ControlFailure(
-                    ControlFailure.refused, "\(name) still leads \(left.count.counted("cluster")): \(list)")
+                    ControlFailure.refused, "\(name) is still the leader of \(left.count.counted("cluster")): \(list)")
             }
         }
 
@@ -52,7 +54,7 @@ extension NodeCommand {
                 let plan = LeaderPlan(away: name, in: state)
                 let stuck = plan.stuck.map {
                     LeaderTransfers.Failure(
-                        cluster: $0, reason: "no other member can lead it now, or its node is drained")
+                        cluster: $0, reason: "no other member is able to become leader on a node that is not drained")
                 }
                 let givenUp = Set(forbidden.map(\.cluster))
                 let moves = plan.moves.filter { !givenUp.contains($0.cluster) }
@@ -70,10 +72,10 @@ extension NodeCommand {
 
     struct Undrain: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Has a node lead its share of the clusters again.",
+            abstract: "Transfers a fair share of cluster leadership back to a node.",
             discussion: """
-                For a node that is back after 'flotilla node drain', or after a failure. If it is still starting, the command \
-                waits for it for as long as --timeout says, for five seconds by default.
+                Use this command after 'flotilla node drain', or when a node returns after a failure. If the node is \
+                still starting, the command waits for it, up to --timeout (default: 5 seconds).
                 """)
 
         @OptionGroup var target: Target
@@ -106,7 +108,7 @@ extension LeaderTransfers {
     func check() throws {
         guard !failures.isEmpty else { return }
         let list = failures.map { "\($0.cluster) (\($0.reason))" }.joined(separator: ", ")
-        throw ControlFailure(ControlFailure.refused, "these clusters have not changed their leaders: \(list)")
+        throw ControlFailure(ControlFailure.refused, "leadership transfer failed for these clusters: \(list)")
     }
 }
 

@@ -6,11 +6,12 @@ import FlotillaWire
 extension NodeCommand {
     struct Meet: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Has a node connect to a node of another fleet, which makes the two fleets one.",
+            abstract: "Merges two fleets by connecting a node to a node of the other fleet.",
             discussion: """
-                Nodes of different fleets refuse each other: most likely an \
-                address is wrong. Use this command if they do belong together. It can't be undone, and fails while a name is up \
-                in both fleets. Of two nodes with one name, never start the second one again.
+                Nodes of different fleets normally refuse each other's connections, because the usual cause is a wrong \
+                address. Use this command only if the fleets belong together: a merge can't be undone. The command \
+                fails if both fleets have a running node with the same name. Stop one of those two nodes, and never \
+                start it again.
                 """)
 
         @OptionGroup var target: Target

@@ -6,16 +6,16 @@ import FlotillaWire
 extension NodeCommand {
     struct Ready: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Tells whether a node has caught up since its start: exits with 0 if it has, with 1 if not.",
+            abstract: "Checks whether a node has caught up since it started. Exits with 0 if so, and with 1 if not.",
             discussion: """
-                A node is ready when it runs on the disk that the fleet counts on, and votes and has caught up in every cluster \
-                that counts on it. It then stays ready until it restarts. Use this as a readiness probe, and before you restart \
-                or replace the next node.
+                A node is ready when it uses the data directory that the fleet expects, and is an up-to-date voter in \
+                every cluster that depends on it. The node then stays ready until it restarts. Use this command as a \
+                readiness probe, and before you restart or replace the next node.
                 """)
 
-        @Argument(help: ArgumentHelp("The node; the one at the first endpoint by default.", valueName: "n1")) var node:
-            String?
-        @Flag(help: "Wait until it is, for as long as --timeout says; for 15 minutes by default.") var wait = false
+        @Argument(help: ArgumentHelp("The node to check (default: the node at the first endpoint).", valueName: "n1"))
+        var node: String?
+        @Flag(help: "Wait until the node is ready, up to --timeout (default: 15 minutes).") var wait = false
         @OptionGroup var global: GlobalOptions
 
         /// How long the node gets for one answer.

@@ -8,12 +8,15 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Replaces the members of a node that came back with an empty data directory.",
             discussion: """
-                Say so only when the disk that it had before is gone for good. If it is just not mounted, mount it and start the \
-                node again. Without this command the members are replaced after ten minutes (rebuild-after-seconds), unless other \
-                nodes are empty too. The command waits for the node for as long as --timeout says, for five seconds by default.
+                Use this command only if the node's previous data directory is permanently lost. If the volume is just \
+                not mounted, mount it and restart the node instead.
+
+                Without this command, the members are replaced automatically after rebuild-after-seconds (default: 10 \
+                minutes), unless other nodes are also empty. The command waits for the node to connect, up to \
+                --timeout (default: 5 seconds).
                 """)
 
-        @Argument(help: ArgumentHelp("The node, by its name or its address.", valueName: "n1")) var node: String
+        @Argument(help: ArgumentHelp("The node's name or address.", valueName: "n1")) var node: String
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
@@ -27,7 +30,8 @@ extension NodeCommand {
                 let nodes = silent.map(\.description).joined(separator: "; ")
                 throw ControlFailure(
                     ControlFailure.incomplete,
-                    "these nodes did not answer; repeat this when they are back, for the clusters that they lead: \(nodes)"
+                    "these nodes did not respond; run the command again when they are back, to repair the "
+                        + "clusters whose leaders they host: \(nodes)"
                 )
             }
             if global.output == .json {

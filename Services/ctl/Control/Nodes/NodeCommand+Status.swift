@@ -7,15 +7,25 @@ import FlotillaWire
 extension NodeCommand {
     struct Status: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Lists the nodes, or what is missing on one: members that are not there, or behind.",
+            abstract: "Lists all nodes, or the missing and lagging members of one node.",
             discussion: """
-                For each node: name, up or down, zone, members, leaders, members that are missing, members that are behind, \
-                address; then whether it is leaving, empty, drained, leads as a last resort, runs on a candidate disk, or leads \
-                clusters that are short of voters. With a node's name: each of its members that is missing, behind or not working, and how far it is.
+                Each line shows a node's name, whether it is up, its zone, its numbers of members, leaders, missing \
+                members and lagging ('behind') members, and its address. These labels may follow:
+
+                leaving: The node is being decommissioned.
+                empty: The node has been decommissioned.
+                drained: The node was drained with 'flotilla node drain'.
+                lastResort: Its members become leader only if no other member can.
+                candidate: Its data directory is not the one that the fleet expects.
+                N short: The node is the leader of N under-replicated clusters.
+
+                If you specify a node, the command also lists each of its members that is missing, lagging or not \
+                working, with the member's state or progress.
                 """,
             aliases: ["list", "ls"])
 
-        @Argument(help: ArgumentHelp("Only this node, with its members.", valueName: "n1")) var node: String?
+        @Argument(help: ArgumentHelp("Show only this node and its unhealthy members.", valueName: "n1"))
+        var node: String?
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {

@@ -5,7 +5,7 @@ import FlotillaWire
 
 struct NodeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "node", abstract: "Shows, drains and retires whole nodes.",
+        commandName: "node", abstract: "Inspects, drains and retires nodes.",
         subcommands: [
             Status.self, Ready.self, CanStop.self, Drain.self, Undrain.self, Decommission.self, Forget.self,
             Rebuild.self,
@@ -14,7 +14,7 @@ struct NodeCommand: ParsableCommand {
 
     /// The node that a command is about.
     struct Target: ParsableArguments {
-        @Argument(help: ArgumentHelp("The node, by its name or its address.", valueName: "n1")) var node: String
+        @Argument(help: ArgumentHelp("The node's name or address.", valueName: "n1")) var node: String
 
         func validate() throws {
             do { _ = try NodeName(node) } catch { throw ValidationError("\(error)") }
@@ -23,19 +23,20 @@ struct NodeCommand: ParsableCommand {
 
     struct Forget: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Has the fleet forget a node that never returns.",
+            abstract: "Permanently removes a node from the fleet.",
             discussion: """
-                Nobody looks for it, lists it or waits for it any more. It is refused while the node is up, while a \
-                cluster has a member there, and unless the node was decommissioned or rebuilt. A node that returns all the same \
-                serves nothing until it starts with an empty data directory. \
-                Remove the node from the settings of the others too, where they name it.
+                The fleet stops connecting to the node, listing it and waiting for it. The node must be down, must \
+                have no member in any cluster, and must have been decommissioned or rebuilt. If a removed node \
+                returns, it serves no requests until you restart it with an empty data directory. Also remove the node \
+                from the 'peers' setting of the other nodes.
                 """)
 
-        @Argument(help: ArgumentHelp("The node, by its name or its address.", valueName: "n1")) var node: String
+        @Argument(help: ArgumentHelp("The node's name or address.", valueName: "n1")) var node: String
         @Flag(
-            help:
-                "Forget it although it has not shown that it is empty. Clusters that no answering node has lose their member there."
-        )
+            help: """
+                Remove the node even if it has not confirmed that it is empty. Clusters that exist on no reachable \
+                node lose their member on this node.
+                """)
         var force = false
         @OptionGroup var global: GlobalOptions
 
@@ -50,7 +51,7 @@ struct NodeCommand: ParsableCommand {
                 let nodes = silent.map(\.description).joined(separator: "; ")
                 throw ControlFailure(
                     ControlFailure.incomplete,
-                    "these nodes did not answer and still know \(name); repeat this when they are back: \(nodes)")
+                    "these nodes did not respond and still know \(name); repeat this when they are back: \(nodes)")
             }
             if global.output == .json {
                 try context.json(["forgotten": name.description])

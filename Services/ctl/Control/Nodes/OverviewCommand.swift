@@ -6,9 +6,10 @@ import FlotillaWire
 
 struct OverviewCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "overview", abstract: "Prints everything that a node counts and knows.")
+        commandName: "overview", abstract: "Prints the state and metrics of a node, its peers and its members.")
 
-    @Option(help: ArgumentHelp("Which node; the first that answers by default.", valueName: "n1")) var node: String?
+    @Option(help: ArgumentHelp("The node to show (default: the first node that responds).", valueName: "n1"))
+    var node: String?
     @OptionGroup var global: GlobalOptions
 
     func execute(_ context: ControlContext) async throws {

@@ -8,18 +8,21 @@ struct RebalanceCommand: ControlCommand {
         commandName: "rebalance",
         abstract: "Spreads members over zones and nodes, and then leaders over nodes.",
         discussion: """
-            For a fleet that has grown, or whose nodes were restarted. A member is moved by copying its data to the other \
-            node; clients notice nothing. If the command is interrupted, run it again. Nodes that are down keep their members. \
-            Nodes that are leaving get no members, and those that are drained or lead as a last resort get no leaders.
+            Use this command after adding or restarting nodes. Moving a member copies its data to another node while \
+            the cluster stays available. If the command is interrupted, run it again.
+
+            Nodes that are down keep their members. Nodes that are being decommissioned receive no members. Leadership \
+            is not transferred to drained nodes, and goes to nodes with 'lead: last-resort' only if there is no \
+            alternative.
             """)
 
-    @Flag(help: "Move leaders only, which copies nothing.") var leadersOnly = false
+    @Flag(help: "Only transfer leadership, which copies no data.") var leadersOnly = false
     @Option(
         help: ArgumentHelp(
-            "The nodes among which members are moved; all by default.",
+            "Move members only among these nodes (default: all nodes).",
             valueName: "n1,n2,n3"))
     var nodes: String?
-    @Option(help: ArgumentHelp("How many clusters are moved at a time.", valueName: "number")) var parallel = 4
+    @Option(help: ArgumentHelp("The number of clusters to move at a time.", valueName: "number")) var parallel = 4
     @Flag(help: "Only print what would be moved.") var dryRun = false
     @OptionGroup var global: GlobalOptions
 
@@ -68,7 +71,7 @@ struct RebalanceCommand: ControlCommand {
         guard !even.isEmpty else { return }
         let names = even.prefix(10).joined(separator: " ") + (even.count > 10 ? " …" : "")
         context.errors.line(
-            "flotilla: an even number of voters survives no more failures than one less; perhaps a move was interrupted. "
-                + "'flotilla member remove' takes one out: \(names)")
+            "flotilla: these clusters have an even number of voters, possibly after an interrupted move. The "
+                + "extra voter adds no fault tolerance; remove it with 'flotilla member remove': \(names)")
     }
 }

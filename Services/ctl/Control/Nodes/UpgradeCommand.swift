@@ -6,16 +6,16 @@ import FlotillaWire
 struct UpgradeCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "upgrade",
-        abstract: "Shows how far an upgrade of the fleet has got, and finishes it.",
+        abstract: "Shows the progress of a fleet upgrade, and finishes the upgrade.",
         discussion: """
-            It is for nodes with the setting machine-upgrade: manual. Until the upgrade is finished, each of them can \
-            return to the release before with its data.
+            These commands are for nodes with the setting 'machine-upgrade: manual'. Until you finish the upgrade, you \
+            can roll each node back to the previous release and keep its data.
             """, subcommands: [Status.self, Finish.self])
 
     struct Status: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Shows what the nodes can run, what is approved, and which nodes and clusters are behind.",
-            discussion: "Exits with 5 when a node did not answer.")
+            abstract: "Shows supported and approved versions, and the nodes and clusters that are not yet upgraded.",
+            discussion: "Exits with 5 if a node did not respond.")
 
         @OptionGroup var global: GlobalOptions
 
@@ -28,7 +28,7 @@ struct UpgradeCommand: ParsableCommand {
             }
             guard status.silent.isEmpty else {
                 let silent = status.silent.map(\.description).joined(separator: "; ")
-                throw ControlFailure(ControlFailure.incomplete, "these nodes did not answer: \(silent)")
+                throw ControlFailure(ControlFailure.incomplete, "these nodes did not respond: \(silent)")
             }
         }
 
@@ -60,13 +60,13 @@ struct UpgradeCommand: ParsableCommand {
 
     struct Finish: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Has clusters run the newest versions of their machines that all nodes can run.",
+            abstract: "Upgrades clusters to the newest state machine versions that all nodes support.",
             discussion: """
-                From then on no node can return to an earlier release. It is refused while a node does not answer, or has \
-                older code than others.
+                After this command, you can't roll any node back to an earlier release. The command fails if a node is \
+                unreachable or runs older code than the other nodes.
                 """)
 
-        @Flag(help: "Leave out nodes that don't answer or have older code.") var force = false
+        @Flag(help: "Ignore nodes that are unreachable or run older code.") var force = false
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {

@@ -10,20 +10,20 @@ extension QueueCommand {
         static let configuration = CommandConfiguration(
             abstract: "Prints the limits of a queue, or changes them while it runs.",
             discussion: """
-                Limits that are not named stay. Messages that are there stay too, even if they are more than a new limit \
-                allows.
+                Limits that you do not specify are unchanged. Existing messages are kept even if they exceed a new \
+                limit.
                 """)
 
-        @Option(help: "How often a message is delivered before it becomes a dead letter.") var deliveriesMax: Int?
-        @Option(help: "The most messages.") var messagesMax: Int?
-        @Option(help: "The most bytes of all messages.") var bytesMax: Int?
+        @Option(help: "The number of deliveries after which a message becomes a dead letter.") var deliveriesMax: Int?
+        @Option(help: "The maximum number of messages.") var messagesMax: Int?
+        @Option(help: "The maximum total size of all messages in bytes.") var bytesMax: Int?
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
             for (name, limit) in [
                 ("deliveries-max", deliveriesMax), ("messages-max", messagesMax), ("bytes-max", bytesMax),
             ] {
-                if let limit, limit < 1 { throw ValidationError("--\(name) \(limit): a number above 0 is needed") }
+                if let limit, limit < 1 { throw ValidationError("--\(name) \(limit): must be above 0") }
             }
         }
 

@@ -8,10 +8,10 @@ import FlotillaWire
 extension QueueCommand {
     struct Peek: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Prints messages that wait, each after its number and a TAB, and leaves them there.",
-            discussion: "Unlike 'queue consume' it is no delivery, so a message never becomes a dead letter by it.")
+            abstract: "Prints waiting messages without consuming them.",
+            discussion: "Each line has a message ID, a TAB and the message. Peeking does not count as a delivery.")
 
-        @Option(help: "How many at most.") var count: UInt32 = 1_000
+        @Option(help: "The maximum number of messages to print.") var count: UInt32 = 1_000
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
@@ -21,13 +21,13 @@ extension QueueCommand {
 
     struct Purge: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Removes all messages that wait, for good.",
+            abstract: "Permanently deletes all waiting messages.",
             discussion: """
-                Messages that consumers hold stay, and so do those with a delay, and dead letters. Without --yes nothing is \
-                removed, and the command says how many messages wait.
+                Messages held by consumers, delayed messages and dead letters are kept. Without --yes, the command \
+                only prints the number of waiting messages.
                 """)
 
-        @Flag(help: "Remove them.") var yes = false
+        @Flag(help: "Delete the messages, instead of only counting them.") var yes = false
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {

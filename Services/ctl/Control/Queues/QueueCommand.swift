@@ -10,25 +10,26 @@ import NIOCore
 struct QueueCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "queue",
-        abstract: "Uses a cluster that is a queue. Its name must be given by --cluster; kv is the default here too.",
+        abstract: "Sends, receives and manages messages in a queue. Select the queue's cluster with --cluster.",
         subcommands: [
             Enqueue.self, Consume.self, Peek.self, Settle.self, Purge.self, Dead.self, Revive.self, Drop.self,
             Status.self, Limits.self,
         ])
 
     struct Enqueue: ControlCommand {
-        static let configuration = CommandConfiguration(abstract: "Adds a message and prints its number.")
+        static let configuration = CommandConfiguration(abstract: "Adds a message and prints its ID.")
 
         @Argument(help: "The message.") var message: String
-        @Option(help: "A key under which the message is taken once.") var key: String?
-        @Option(help: ArgumentHelp("How long it waits before a consumer gets it.", valueName: "seconds"))
+        @Option(help: "A deduplication key. The message is not added if a recent message had the same key.")
+        var key: String?
+        @Option(help: ArgumentHelp("How long to delay delivery of the message.", valueName: "seconds"))
         var delay: Double?
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
             guard let delay else { return }
             guard (0...Self.delayMax).contains(delay) else {
-                throw ValidationError("--delay \(delay): a number of seconds up to ten years is needed")
+                throw ValidationError("--delay \(delay): must be 0 to 315360000 seconds (ten years)")
             }
         }
 
@@ -49,25 +50,26 @@ struct QueueCommand: ParsableCommand {
                 try context.json(EnqueuedView(id: id, isNew: isNew))
             } else {
                 context.output.line("\(id)")
-                if !isNew { context.errors.line("a message with this key was there already") }
+                if !isNew { context.errors.line("not added: a message with this key was already enqueued") }
             }
         }
     }
 
     struct Consume: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Prints messages, each after its number and a TAB.",
+            abstract: "Receives messages, and prints the ID and body of each, separated by a TAB.",
             discussion: """
-                Waits for the messages until --timeout is over. What is not settled goes back into the queue when the command \
-                ends, and that was no delivery; it can still be settled by its number until somebody else takes it.
+                The command waits for messages, up to --timeout. Messages that are not settled (acknowledged) return \
+                to the queue when the command exits, and their delivery count does not increase. You can still \
+                acknowledge such a message with 'queue settle' until another consumer receives it.
                 """)
 
-        @Option(help: "How many messages.") var count: Int = 1
-        @Flag(help: "Settles each message once it is printed.") var settle = false
+        @Option(help: "The number of messages to receive.") var count: Int = 1
+        @Flag(help: "Acknowledge each message after printing it, which deletes the message.") var settle = false
         @OptionGroup var global: GlobalOptions
 
         func validate() throws {
-            guard (1...4_096).contains(count) else { throw ValidationError("--count \(count): 1 to 4096 are possible") }
+            guard (1...4_096).contains(count) else { throw ValidationError("--count \(count): must be 1 to 4096") }
         }
 
         func execute(_ context: ControlContext) async throws {
@@ -84,7 +86,8 @@ struct QueueCommand: ParsableCommand {
                 }
             }
             if printed == 0 {
-                throw ControlFailure(ControlFailure.refused, "the queue \(global.cluster) had no message in time")
+                throw ControlFailure(
+                    ControlFailure.refused, "the queue \(global.cluster) had no message before the timeout")
             }
         }
 
@@ -124,22 +127,23 @@ struct QueueCommand: ParsableCommand {
 
     struct Settle: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Removes messages that nobody holds for good, by their numbers.")
+            abstract: "Acknowledges and permanently deletes messages that no consumer holds.")
 
-        @Argument(help: "The numbers.") var ids: [UInt64]
+        @Argument(help: "The message IDs.") var ids: [UInt64]
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
             try await global.change(
-                ids, by: Queue.Command.settle, "not all of these messages are there to be settled", context)
+                ids, by: Queue.Command.settle,
+                "some of these messages were not found or are held by a consumer; any others were settled", context)
         }
     }
 
     struct Dead: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Prints the dead letters, each after its number and a TAB.")
+            abstract: "Prints the ID and body of each dead letter, separated by a TAB.")
 
-        @Option(help: "How many at most.") var count: UInt32 = 1_000
+        @Option(help: "The maximum number of dead letters to print.") var count: UInt32 = 1_000
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
@@ -149,32 +153,33 @@ struct QueueCommand: ParsableCommand {
 
     struct Revive: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Makes dead letters messages again, which are delivered as often once more.")
+            abstract: "Requeues dead letters and resets their delivery limit.")
 
-        @Argument(help: "Their numbers.") var ids: [UInt64]
+        @Argument(help: "The IDs of the dead letters.") var ids: [UInt64]
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
             try await global.change(
-                ids, by: Queue.Command.revive, "some of these are no dead letters; the rest was revived", context
+                ids, by: Queue.Command.revive,
+                "some of these IDs are not dead letters; any others were revived", context
             )
         }
     }
 
     struct Drop: ControlCommand {
-        static let configuration = CommandConfiguration(abstract: "Removes dead letters for good.")
+        static let configuration = CommandConfiguration(abstract: "Permanently deletes dead letters.")
 
-        @Argument(help: "Their numbers.") var ids: [UInt64]
+        @Argument(help: "The IDs of the dead letters.") var ids: [UInt64]
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
             try await global.change(
-                ids, by: Queue.Command.drop, "some of these are no dead letters; the rest was removed", context)
+                ids, by: Queue.Command.drop, "some of these IDs are not dead letters; any others were deleted", context)
         }
     }
 
     struct Status: ControlCommand {
-        static let configuration = CommandConfiguration(abstract: "Prints how much there is in the queue.")
+        static let configuration = CommandConfiguration(abstract: "Prints a queue's message, consumer and byte counts.")
 
         @OptionGroup var global: GlobalOptions
 

@@ -4,16 +4,20 @@ import FlotillaCommandLine
 
 struct HistoryCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "history", abstract: "Prints the newest and the oldest revision of a tree, or moves them.")
+        commandName: "history",
+        abstract: "Prints a tree's newest and oldest revisions, compacts its history, or advances its revision.")
 
-    @Option(help: ArgumentHelp("Drop the history before this revision.", valueName: "revision")) var compact: Int64?
+    @Option(help: ArgumentHelp("Discard the history before this revision.", valueName: "revision")) var compact: Int64?
     @Option(
-        help: ArgumentHelp("Jump to this revision and drop the history, as after a restore.", valueName: "revision"))
+        help: ArgumentHelp(
+            "Advance to this revision and discard the history, for example after a restore.", valueName: "revision"))
     var raise: Int64?
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
-        guard compact == nil || raise == nil else { throw ValidationError("give either --compact or --raise") }
+        guard compact == nil || raise == nil else {
+            throw ValidationError("--compact and --raise can't be used together")
+        }
     }
 
     func execute(_ context: ControlContext) async throws {

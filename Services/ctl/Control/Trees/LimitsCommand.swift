@@ -7,13 +7,14 @@ struct LimitsCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "limits", abstract: "Prints the limits of a tree, or changes them while it runs.",
         discussion: """
-            Limits that are not named stay. Keys stay too, even if they exceed a new limit. For a queue, use 'queue limits'.
+            Limits that you do not specify are unchanged. Existing keys are kept even if they exceed a new limit. For \
+            a queue, use 'queue limits'.
             """)
 
-    @Option(help: ArgumentHelp("The size above which the tree refuses puts.", valueName: "bytes")) var maxBytes: Int?
+    @Option(help: ArgumentHelp("The size above which the tree rejects puts.", valueName: "bytes")) var maxBytes: Int?
     @Option(help: ArgumentHelp("How long history is kept; 0 for no limit.", valueName: "seconds"))
     var historySeconds: Int?
-    @Option(help: ArgumentHelp("The most history; 0 if only max-bytes bounds it.", valueName: "bytes"))
+    @Option(help: ArgumentHelp("The maximum size of the history; 0 to limit it only by max-bytes.", valueName: "bytes"))
     var historyBytes: Int?
     @OptionGroup var global: GlobalOptions
 

@@ -6,11 +6,13 @@ import NIOCore
 
 struct TreeCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "tree", abstract: "Draws a path of a tree and all below it; exits with 1 when there is nothing.",
-        discussion: "Values are cut after 60 bytes. For whole values, and for keys that don't begin with /, use list.")
+        commandName: "tree",
+        abstract: "Draws a path in a tree and its descendants. Exits with 1 if the path is not found.",
+        discussion: "Values are truncated to 60 bytes. Use 'list' for full values and keys that don't begin with /.")
 
     @Argument(help: "The path.") var path = "/"
-    @Option(help: ArgumentHelp("Draw at most so many keys; exits with 5 if there are more.", valueName: "count"))
+    @Option(
+        help: ArgumentHelp("The maximum number of keys to draw. Exits with 5 if there are more.", valueName: "count"))
     var limit = 10_000
     @OptionGroup var global: GlobalOptions
 
@@ -20,7 +22,7 @@ struct TreeCommand: ControlCommand {
     }
 
     func validate() throws {
-        guard limit > 0 else { throw ValidationError("--limit \(limit): a number from 1 on is needed") }
+        guard limit > 0 else { throw ValidationError("--limit \(limit): must be at least 1") }
         do { try top.check() } catch { throw ValidationError(error.message) }
     }
 

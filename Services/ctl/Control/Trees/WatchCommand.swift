@@ -6,23 +6,27 @@ import NIOCore
 
 struct WatchCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "watch", abstract: "Prints the changes of a tree as they happen.",
+        commandName: "watch", abstract: "Prints changes to a tree as they happen.",
         discussion: """
-            Each line has the revision, the cause (put, deleted, expired or owner-gone), the path and the new value, with \
-            TABs between them. Control characters are escaped. With --output json, each line is an object. --timeout \
-            bounds the start; after that, it waits for the cluster without a limit.
+            Each line has the revision, the cause (put, deleted, expired or owner-gone), the path and the new value, \
+            separated by TABs. Control characters are escaped. With --output json, each line is a JSON object. \
+            --timeout applies only to starting the watch; after that, the command waits for the cluster indefinitely.
             """)
 
-    @Argument(help: "The paths: * is any text in one part, ** any number of parts. All keys by default.")
+    @Argument(
+        help: """
+            The paths to watch (default: all keys). * matches any text within one path component, and ** matches any \
+            number of components.
+            """)
     var pattern: String?
-    @Option(help: ArgumentHelp("Begin after this revision; the newest by default.", valueName: "revision"))
+    @Option(help: ArgumentHelp("Start after this revision (default: the newest).", valueName: "revision"))
     var after: Int64?
-    @Flag(help: "Print the items of that revision first.") var withItems = false
-    @Option(help: "End after so many lines.") var count: Int?
+    @Flag(help: "First print the keys and values that exist at the starting revision.") var withItems = false
+    @Option(help: "Exit after printing this many lines.") var count: Int?
     @OptionGroup var global: GlobalOptions
 
     func validate() throws {
-        if let count, count < 1 { throw ValidationError("--count \(count): a number from 1 on is needed") }
+        if let count, count < 1 { throw ValidationError("--count \(count): must be at least 1") }
         do { try pattern.map(TreePattern.init(encoded:))?.check() } catch { throw ValidationError(error.message) }
     }
 
