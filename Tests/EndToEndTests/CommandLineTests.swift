@@ -54,7 +54,7 @@ import Testing
         let noted = try await start("/there/is/none")
         #expect(noted.output.isEmpty && noted.error.contains("did you mean FLOTILLA_CERTS_DIR?"), "\(noted.error)")
         let refused = try await start(#""$(printf 'Zo\353')""#)
-        #expect(refused.status == 2 && refused.error.contains(#"is no UTF-8: Zo\xEB"#), "\(refused.error)")
+        #expect(refused.status == 2 && refused.error.contains(#"is not UTF-8: Zo\xEB"#), "\(refused.error)")
     }
 
     @Test func `a cluster grows by a node, loses its leader's member and takes it back`() async throws {

@@ -67,7 +67,7 @@ struct EncryptedFleetTests {
                 await #expect {
                     _ = try await certificates.client("app", to: cluster.endpoints)
                 } throws: { error in
-                    "\(error)".contains("the access file of node n1 gives client/app no right")
+                    "\(error)".contains("the access file of node n1 gives client/app no permissions")
                 }
                 await app.shutdown()
                 await ops.shutdown()

@@ -72,7 +72,7 @@ import Testing
                 #expect(gone.status == 4 && gone.error.contains("no_leader"), "\(gone.error)")
                 let start = try await run("cluster", "start", "four-\(name)", "--members", "\(name),n3")
                 #expect(start.status == 1 && start.error.contains("cluster_not_formed"), "\(start.error)")
-                #expect(start.error.contains("four-\(name)@\(name): no answer"), "\(start.error)")
+                #expect(start.error.contains("four-\(name)@\(name): no response"), "\(start.error)")
                 let nothing = try await run("cluster", "delete", "nothing")
                 #expect(nothing.status == 1 && nothing.error.contains("unknown_cluster"), "\(nothing.error)")
                 if name == "n1" { try await cluster.restart("n1") } else { cluster["n2"].signal(SIGCONT) }

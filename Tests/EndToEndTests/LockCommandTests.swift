@@ -76,7 +76,7 @@ import Testing
         try await withLocks { cluster, programs in
             let holder = try await hold("echo has it; exec sleep 60", in: cluster, programs)
             let late = try await lock("--wait", "0", "--", "true", in: cluster)
-            #expect(late.status == 124 && late.error.contains("others had lock 'a'"))
+            #expect(late.status == 124 && late.error.contains("timed out waiting for lock 'a'"))
             holder.signal(SIGTERM)
             #expect(try await holder.ended() == 143, "the command got the signal")
             #expect(try await lock("--wait", "20", "--", "true", in: cluster).status == 0)

@@ -83,7 +83,7 @@ import Testing
             for name in ["n2", "n3"] { try await fleet[name].prints("the fleet has forgotten this node") }
             let stale = try await flotilla(
                 "get", "colour", "--timeout", "1", endpoints: "127.0.0.1:\(fleet["n2"].port)")
-            #expect(stale.status == 4 && stale.error.contains("forgotten"), "\(stale.error)")
+            #expect(stale.status == 4 && stale.error.contains("removed from the fleet"), "\(stale.error)")
             #expect(try await fleet.must("get colour") == "green\n")
         }
     }

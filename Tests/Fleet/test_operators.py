@@ -62,5 +62,5 @@ class OperatorTests(unittest.TestCase):
     def test_an_empty_node_without_peers_is_not_believed_while_another_endpoint_is_silent(self):
         with Nodes("a") as fleet:
             start = f"cluster start kv --size 1 --timeout 3 --endpoints {fleet.endpoints},{free_address()}"
-            self.assertIn("only empty nodes without peers answer", fleet.flotilla(start, status=4))
+            self.assertIn("only empty nodes without peers respond", fleet.flotilla(start, status=4))
             self.assertEqual(fleet.json("cluster list"), [])

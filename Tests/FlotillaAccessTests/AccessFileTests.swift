@@ -72,11 +72,11 @@ import Testing
         ("client/app write # all", "line 1: it has 2 words"),
         ("app write *", "line 1: 'app' begins neither with client/ nor with node/"),
         ("client/ write *", "line 1: a name is missing"),
-        ("client/app wriet *", "line 1: 'wriet' is none of observe, read, write, archive, admin, none"),
+        ("client/app wriet *", "line 1: 'wriet' is not one of observe, read, write, archive, admin, none"),
         ("client/app read 100%", "line 1: '100%' is not percent-encoded; % itself is written %25"),
         ("node/n1 admin *", "line 1: nodes may do everything, or nothing with 'node/n1 none *'"),
         ("client/a read *\nnode/n1 none kv", "line 2: nodes may do everything"),
-        ("", "it has no line"), ("# nothing yet\n", "it has no line"),
+        ("", "it has no rules"), ("# nothing yet\n", "it has no rules"),
     ])
     func `a mistake is told with its line`(text: String, message: String) {
         #expect {
@@ -88,9 +88,10 @@ import Testing
 
     /// Otherwise a line that takes a right away could have no effect, and nobody would know.
     @Test(arguments: [
-        ("client/app,ops none *", "'app,ops' can be no name: ',' is not allowed in it"),
-        ("node/n4,n5 none *", "'n4,n5' can be no name"), ("client/app none kv,orders", "'kv,orders' can be no name"),
-        ("client/app none ..", "'..' can be no name"), ("client/app none *%0A", "'*%0A' can be no name"),
+        ("client/app,ops none *", "'app,ops' is not a valid name: ',' is not allowed in it"),
+        ("node/n4,n5 none *", "'n4,n5' is not a valid name"),
+        ("client/app none kv,orders", "'kv,orders' is not a valid name"),
+        ("client/app none ..", "'..' is not a valid name"), ("client/app none *%0A", "'*%0A' is not a valid name"),
         ("client/app none *#stolen", "'*#stolen' has '#' in it"), ("client/app none \"*\"", "'\"*\"' has '\"' in it"),
         ("client/app none “kv”", "'“kv”' has '“' in it"),
         ("client/app none *\u{200B}", "'*\u{200B}' has '\u{200B}' in it"),
@@ -133,8 +134,9 @@ import Testing
         #expect(
             grants.refusal(of: .write, to: kv) == "client/app may not write to cluster kv: it has observe, read")
         #expect(
-            grants.refusal(of: .admin, to: nil) == "client/app may not administer all clusters: to all it has observe")
+            grants.refusal(of: .admin, to: nil)
+                == "client/app may not administer all clusters: for all clusters it has observe")
         let stranger = try file.grants(to: CertifiedName("client/x"))
-        #expect(stranger.refusal(of: .observe, to: kv) == "client/x may not observe cluster kv: it has no right")
+        #expect(stranger.refusal(of: .observe, to: kv) == "client/x may not observe cluster kv: it has no permissions")
     }
 }

@@ -38,7 +38,7 @@ import Testing
             client: client, source: ArchivedSource(database: shelf.database, plan: plan),
             name: try ClusterName("back"), nodes: [node.name, try NodeName("n2")], report: { _ in })
         let failure = await #expect(throws: FlotillaError.self) { _ = try await restoration.run() }
-        #expect(failure?.code == .unreachable && failure?.message.contains("node n2 does not answer") == true)
+        #expect(failure?.code == .unreachable && failure?.message.contains("node n2 does not respond") == true)
         let isAsked = node.received.contains {
             if case .request(.archive(.restoreServer)) = $0 { true } else { false }
         }

@@ -45,7 +45,7 @@ import Testing
             try Data(contentsOf: URL(filePath: file)) == Data(bytes.readableBytesView) + Data(entries.readableBytesView)
         )
         let again = await run(["export", "--database", shelf.path, "--snapshot", "1", "--to", file])
-        #expect(again.status == 1 && again.errors.contains("is there already"))
+        #expect(again.status == 1 && again.errors.contains("already exists"))
         let pruned = await run(["prune", "--database", shelf.path, "--keep", "1"])
         #expect(pruned.output == "removed 1 snapshots and 0 stretches of logs\n")
         let gone = await run(["export", "--database", shelf.path, "--snapshot", "1", "--to", file + "2"])

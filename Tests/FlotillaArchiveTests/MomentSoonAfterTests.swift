@@ -24,7 +24,7 @@ import Testing
     @Test func `what was archived just before the moment is not left out for its own time`() throws {
         let shelf = try shelf()
         try shelf.addLog(21...30, seconds: 3_695, at: Date(timeIntervalSince1970: 97))
-        #expect(try refusal(shelf, 100).contains("one from 20 to 30. Name the one to restore to with --to-index"))
+        #expect(try refusal(shelf, 100).contains("an entry from 20 to 30. Choose the entry with --to-index"))
         #expect(try refusal(shelf, 50) == "", "nothing of it was there")
     }
 

@@ -89,7 +89,8 @@ import Testing
         let result = try await restore { if case .changeMembers = $0 { refusal } else { nil } }
         let failure = try #require(#expect(throws: RestoreFailure.self) { try result.get() })
         #expect(
-            failure.advice.contains("Cluster back stays") && failure.advice.contains("`flotilla member add back@n2`"))
+            failure.advice.contains("Cluster back was kept")
+                && failure.advice.contains("`flotilla member add back@n2`"))
     }
 
     @Test func `a first member that another run has finished is not deleted`() async throws {

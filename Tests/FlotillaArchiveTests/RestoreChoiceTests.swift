@@ -29,7 +29,7 @@ import Testing
         #expect(try choice(deleted) == .leaveOut("it was deleted at 1970-01-01T00:00:00.000Z"))
         #expect(try choice(deleted, later) == .restore(other))
         #expect(try choice(deleted, later, at: 49) == .restore(old))
-        #expect(try choice(deleted, later, at: 55).failure?.contains("its oldest snapshot is of") == true)
+        #expect(try choice(deleted, later, at: 55).failure?.contains("its oldest snapshot is from") == true)
     }
 
     @Test func `a cluster that was restored before lives on in the new one`() throws {
@@ -73,7 +73,7 @@ import Testing
         let holder = RestoreChoice.Holder(id: ClusterID(restoredFrom: old, to: RestorePoint(20)))
         #expect(try choice(archived(old), holder: holder, at: 20) == .finish(old, holder: holder.id))
         for moment in [nil, 21] as [Int64?] {
-            #expect(try choice(archived(old), holder: holder, at: moment).failure?.contains("another moment") == true)
+            #expect(try choice(archived(old), holder: holder, at: moment).failure?.contains("different point") == true)
         }
         #expect(try choice(archived(old), archived(holder.id, from: 60), holder: holder) == .leaveOut("it still runs"))
     }

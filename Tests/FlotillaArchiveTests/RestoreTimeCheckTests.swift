@@ -28,8 +28,8 @@ import Testing
         try shelf.addLog(31...40, seconds: 3_600, at: Date(timeIntervalSince1970: 3_599))
         try shelf.addLog(41...50, seconds: 3_700, at: Date(timeIntervalSince1970: 3_701))
         #expect(try refusal(shelf, 15) == "")
-        #expect(try refusal(shelf, 100).contains("through which one kv went"))
-        #expect(try refusal(shelf, 100).contains("one from 20 to 40. Name the one to restore to with --to-index"))
+        #expect(try refusal(shelf, 100).contains("which entry kv had reached"))
+        #expect(try refusal(shelf, 100).contains("an entry from 20 to 40. Choose the entry with --to-index"))
         #expect(try refusal(shelf, 100).contains("a leader's clock was ahead, or the archiver's was behind"))
         #expect(try refusal(shelf, 3_600) == "", "all of them were there by then")
         try shelf.cover(50, until: 3_800)
@@ -49,7 +49,7 @@ import Testing
         try shelf.addLog(21...30, seconds: 3_600)
         try shelf.addLog(31...40, term: 4, seconds: 3_600)
         try shelf.addLog(41...50, term: 4, seconds: 3_700)
-        #expect(try refusal(shelf, 100).contains("since a leader's clock was ahead: it was one from 20 to 40."))
+        #expect(try refusal(shelf, 100).contains("since a leader's clock was ahead: it was an entry from 20 to 40."))
         #expect(try refusal(shelf, 3_650) == "")
     }
 
@@ -64,6 +64,6 @@ import Testing
         try shelf.add(10)
         try shelf.addLog(11...20, at: Date(timeIntervalSince1970: 0))
         try shelf.addLog(21...30, at: Date(timeIntervalSince1970: 1))
-        #expect(try refusal(shelf, 25).contains("one from 25 to 30."))
+        #expect(try refusal(shelf, 25).contains("an entry from 25 to 30."))
     }
 }

@@ -43,7 +43,7 @@ import Testing
         let names = names(patience: .milliseconds(10))
         for _ in 0..<2 {
             let error = await #expect(throws: HostNameError.self) { try await find("gone", names) }
-            #expect(error?.description == "the name gone can't be resolved: no name server has answered within 10 ms")
+            #expect(error?.description == "the name gone can't be resolved: no name server has responded within 10 ms")
         }
         #expect(lookUps.value == ["gone"])
         silence.signal()

@@ -34,7 +34,7 @@ struct OutcomeTests {
             } throws: { error in
                 let error = error as? FlotillaError
                 return error?.code == .outcomeUnknown && error?.leader?.description == "kv@n1"
-                    && error?.message.contains("no answer came from kv@n1") == true
+                    && error?.message.contains("no response came from kv@n1") == true
             }
             let took = ContinuousClock.now - began
             #expect(took >= .milliseconds(150))

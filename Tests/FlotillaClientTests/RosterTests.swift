@@ -110,7 +110,7 @@ import Testing
             let empty = bench.nodes[1]
             show(row(bench.nodes[0]), row(empty, .empty), row(empty, id: NodeID(high: 1, low: 1)))
             let error = await #expect(throws: FlotillaError.self) { try await bench.client.forgetNode(empty.name) }
-            #expect(error?.message.contains("an earlier disk") == true)
+            #expect(error?.message.contains("an earlier data directory") == true)
         }
     }
 

@@ -112,7 +112,7 @@ import Testing
             let refused = Task { try await wrong.run() }
             let first = await #expect(throws: FlotillaError.self) { try await refused.value }
             let second = await #expect(throws: FlotillaError.self) { try await wrong.waitForLeader() }
-            #expect(first?.message.contains("has the machine counter, and not kv") == true && second == first)
+            #expect(first?.message.contains("has the state machine counter, and not kv") == true && second == first)
         }
     }
 

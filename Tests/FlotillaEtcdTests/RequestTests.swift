@@ -20,7 +20,7 @@ struct RequestTests {
         (#"{"compare":[{"key":"YQ==","target":9}]}"#, "compare.target: 9 "),
         (#"{"compare":[{"key":"YQ==","target":-9223372036854775808}]}"#, "compare[0].target: "),
         (#"{"x":1,"compare":[{"key":"YQ==","result":4294967297}]}"#, "compare[0].result: "),
-        (#"{"compare":{}}"#, "compare: "), ("[]", "the body: "), ("{", "the body has no whole"),
+        (#"{"compare":{}}"#, "compare: "), ("[]", "the body: "), ("{", "the body has no complete"),
         ("{]", "the body is not JSON"),
         (String(repeating: "[", count: 33), "the request has more than 32 levels"),
     ])

@@ -52,7 +52,7 @@ struct MachineRegistryTests {
         } throws: { error in
             guard let error = error as? FlotillaError else { return false }
             return error.code == .unknownMachine && error.message.contains("adderr")
-                && error.message.hasSuffix("there are adder")
+                && error.message.hasSuffix("available: adder")
         }
     }
 

@@ -71,17 +71,19 @@ import Testing
 
     @Test(arguments: [
         ("name n1", "has no settings"), ("nam: n1", "nam: no setting has this name"),
-        ("name: n1\n  listen: x", "is neither YAML nor JSON"), ("peers: [[n2]]", "peers: is neither a text nor a list"),
-        ("log-level: loud", "'loud' is none of trace"), ("name: “n1”", "name: “n1” has quotes that YAML does not know"),
-        ("tls:\n  certs-dir: /certs", "certs-dir: stands below tls"),
+        ("name: n1\n  listen: x", "is neither YAML nor JSON"),
+        ("peers: [[n2]]", "peers: is neither a string nor a list"),
+        ("log-level: loud", "'loud' is not one of trace"),
+        ("name: “n1”", "name: “n1” has quotes that YAML does not know"),
+        ("tls:\n  certs-dir: /certs", "certs-dir: is indented below tls"),
         ("tls: {enabled: true}", "tls: takes one value, not a mapping"),
         ("access-file: [/a]", "access-file: takes one value, not a list"),
         ("certs-dir: []", "certs-dir: takes one value, not a list"),
-        ("peers:\n  n2: b:1\n  advertise: a:1", "advertise: stands below peers"),
+        ("peers:\n  n2: b:1\n  advertise: a:1", "advertise: is indented below peers"),
         ("peers: n2=a:1 n3=b:1", "peers: invalid address"), ("peers: [n2=a:1, n2=b:1]", "n2 has two addresses"),
         ("wal-data-dir: ~/wal", "wal-data-dir: '~/wal' begins with '~'"),
         ("zone: a\nzone: b", "is neither YAML nor JSON"), ("zone: a\n---\ntls: require", "is neither YAML nor JSON"),
-        ("wal-sync-method: sync\nwal-write-strategy: fast", "'fast' is none of"),
+        ("wal-sync-method: sync\nwal-write-strategy: fast", "'fast' is not one of"),
     ])
     func `what makes no sense is named`(text: String, reason: String) throws {
         let flags: [SettingKey: String] = [.name: "n1", .listen: "127.0.0.1:0", .dataDirectory: "/data"]

@@ -63,20 +63,20 @@ import Testing
     @Test func `a key in a file for everybody is refused`() async throws {
         for file in ["ca.crt", "tls.crt"] {
             let result = try await complaint(file) { text, stage in try text + stage.content("tls.key") }
-            #expect(result == "certs/\(file) has a private key, which must not stand there")
+            #expect(result == "certs/\(file) must not contain a private key")
         }
     }
 
     @Test func `a certificate that is no authority's is refused among them`() async throws {
         let result = try await complaint("ca.crt") { text, stage in try text + stage.content("tls.crt") }
-        #expect(result.hasPrefix("certs/ca.crt has a certificate that is no authority's: "), "\(result)")
+        #expect(result.hasPrefix("certs/ca.crt has a certificate that is not a CA certificate: "), "\(result)")
     }
 
     @Test func `a damaged file says where`() async throws {
         let cut = try await complaint("tls.crt") { text, _ in "\n" + text.prefix(text.count / 2) }
-        #expect(cut == "certs/tls.crt: what begins in line 2 has no end")
+        #expect(cut == "certs/tls.crt: the block that begins in line 2 has no END line")
         let broken = try await complaint("tls.crt") { text, _ in text.replacing("M", with: "*") }
-        #expect(broken == "certs/tls.crt: what begins in line 1 is no PEM")
+        #expect(broken == "certs/tls.crt: the block that begins in line 1 is not valid PEM")
         let other = try await complaint("tls.crt") { _, _ in
             "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"
         }
@@ -95,7 +95,7 @@ import Testing
             """
         for text in [new, old] {
             let result = try await complaint("tls.key") { _, _ in text }
-            #expect(result == "certs/tls.key is encrypted, and nobody could give the password at each start")
+            #expect(result == "certs/tls.key is encrypted, which is not supported: use a key without a password")
         }
     }
 
@@ -109,11 +109,11 @@ import Testing
         }
         let key = try #require(Data(base64Encoded: "MIIBAAAA"))
         #expect(try await complaint(Array(key)) == "certs/tls.crt is in DER, and must be in PEM: 'openssl' converts it")
-        #expect(try await complaint([0xff, 0xfe, 0x2d, 0]) == "certs/tls.crt is no text in UTF-8")
+        #expect(try await complaint([0xff, 0xfe, 0x2d, 0]) == "certs/tls.crt is not UTF-8 text")
         let large = [UInt8](repeating: 10, count: Limits.securityFileBytes + 1)
-        #expect(try await complaint(large).hasPrefix("certs/tls.crt has more than the 1048576 bytes"))
+        #expect(try await complaint(large).hasPrefix("certs/tls.crt is larger than the limit of 1048576 bytes"))
         try FileManager.default.removeItem(atPath: "\(stage.path)/tls.crt")
         try FileManager.default.createDirectory(atPath: "\(stage.path)/tls.crt", withIntermediateDirectories: false)
-        await #expect { _ = try await stage.credentials() } throws: { "\($0)".hasSuffix("tls.crt is no file") }
+        await #expect { _ = try await stage.credentials() } throws: { "\($0)".hasSuffix("tls.crt is not a file") }
     }
 }

@@ -50,6 +50,6 @@ import X509
         let error = await #expect(throws: SecurityFileError.self) { try await PageCertificates(credentials) }
         #expect(
             error?.description
-                == "the certificate of client/exporter is not made for serverAuth, as pages need it")
+                == "the certificate of client/exporter is not made for serverAuth, which HTTPS requires")
     }
 }

@@ -120,7 +120,7 @@ import Testing
         }
         #expect(
             try await node.refusal(of: stage.certificate(of: "client/x"))?.contains(
-                "the access file of node n1 gives client/x no right") == true)
+                "the access file of node n1 gives client/x no permissions") == true)
         await app.shutdown()
         await ops.shutdown()
         try await node.stop()
@@ -139,6 +139,7 @@ import Testing
                 == "certs-dir: \(stage.path)/tls.crt is the certificate of node/n2, and this is node n1")
         #expect(try await reason(nil, tls: .accept) == "tls is accept, which needs certs-dir")
         #expect(
-            try await reason(nil, access: "x") == "access-file gives rights to certificates, so it needs certs-dir")
+            try await reason(nil, access: "x")
+                == "access-file gives permissions to certificates, so it needs certs-dir")
     }
 }

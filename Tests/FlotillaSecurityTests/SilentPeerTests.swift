@@ -24,7 +24,7 @@ import Testing
         await #expect {
             try await opened.get()
         } throws: { error in
-            (error as? TLSFailure)?.description == "it did not answer in time when it was asked to encrypt"
+            (error as? TLSFailure)?.description == "it did not respond to the TLS handshake in time"
         }
         try await listener.close().get()
     }

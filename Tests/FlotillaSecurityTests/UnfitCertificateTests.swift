@@ -48,7 +48,8 @@ import X509
         let pages = try await PageCertificates(CertificateStage(root.issue(), trusting: [root]).credentials())
         let error = await #expect(throws: SecurityFileError.self) { try await pages.use(limited) }
         #expect(
-            error?.description.hasSuffix("'CN=Issuing', which is not made for serverAuth, as pages need it") == true)
+            error?.description.hasSuffix("'CN=Issuing', which is not made for serverAuth, which HTTPS requires")
+                == true)
         try await PageCertificates(limited).use(limited)
     }
 

@@ -119,7 +119,7 @@ import X509
         var told = results.makeAsyncIterator()
         try SecurityFile.put("client/app wriet *\n", at: "\(stage.path)/access")
         guard case .failure(let error) = await told.next() else { throw Wrong() }
-        #expect("\(error)".contains("access: line 1: 'wriet' is none of"))
+        #expect("\(error)".contains("access: line 1: 'wriet' is not one of"))
         try SecurityFile.put("client/app write *\n", at: "\(stage.path)/access")
         let file = try #require(await told.next()).get()
         #expect(try file.grants(to: CertifiedName("client/app")).rightsToAll == [.observe, .read, .write])

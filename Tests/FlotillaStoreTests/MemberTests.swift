@@ -92,7 +92,8 @@ import Testing
             await #expect {
                 try await client.leaveAndStop(nodes[2].store.server, timeout: .seconds(10))
             } throws: { error in
-                (error as? FlotillaError)?.code == .outcomeUnknown && "\(error)".contains("is no member any more")
+                (error as? FlotillaError)?.code == .outcomeUnknown
+                    && "\(error)".contains("removed from its cluster, but")
             }
             #expect(try await nodes[0].store.nodes().map(\.description) == ["n1", "n2"])
         }

@@ -78,7 +78,7 @@ final class ConnectionHandler: ChannelInboundHandler {
             try? context.channel.syncOptions?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator())
         }
         guard !runtime.hasRoom(forClient: true) else { return }
-        refuse(FlotillaError(.refused, "the node has as many connections as it can take"), context: context)
+        refuse(FlotillaError(.refused, "the node has reached its connection limit"), context: context)
     }
 
     /// The unfinished frame, if there is one, and the new bytes. Only a frame that arrives in parts is copied.

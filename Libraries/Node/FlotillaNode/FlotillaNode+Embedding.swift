@@ -43,7 +43,8 @@ extension FlotillaNode {
             let patience = max(.zero, deadline - .now)
             let result = try await queryState(of: cluster, consistency, patience: patience) { hosted, context in
                 guard let host = hosted as? MachineHost<Machine> else {
-                    throw FlotillaError(.invalidArgument, "the machine of \(cluster) is no \(Machine.self)")
+                    throw FlotillaError(
+                        .invalidArgument, "the state machine of \(cluster) is not of type \(Machine.self)")
                 }
                 return try body(host.state, context)
             }

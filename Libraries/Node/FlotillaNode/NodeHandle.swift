@@ -99,7 +99,7 @@ final class NodeHandle: Sendable {
                     body(runtime)
                 }
                 return nil
-            case .starting: return FlotillaError(.shuttingDown, "the node does not serve yet")
+            case .starting: return FlotillaError(.shuttingDown, "the node is not serving requests yet")
             case .ended(let reason): return reason
             }
         }

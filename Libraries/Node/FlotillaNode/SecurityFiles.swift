@@ -22,7 +22,7 @@ struct SecurityFiles: Sendable {
         guard let directory = configuration.certsDirectory else {
             guard mode == .off else { throw StorageError(.setting, "tls is \(mode), which needs certs-dir") }
             guard configuration.accessFile == nil else {
-                throw StorageError(.setting, "access-file gives rights to certificates, so it needs certs-dir")
+                throw StorageError(.setting, "access-file gives permissions to certificates, so it needs certs-dir")
             }
             (settings, access, certificates, accessFile) = (nil, nil, nil, nil)
             return

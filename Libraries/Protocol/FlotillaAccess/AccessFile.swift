@@ -34,7 +34,9 @@ public struct AccessFile: Equatable, Sendable {
             } catch { throw AccessFileError(line: number, reason: error.text) }
         }
         // Whoever empties the file, or has only begun to write it, does not mean to cut everybody off.
-        guard !lines.isEmpty else { throw AccessFileError(line: nil, reason: "it has no line, so nobody has a right") }
+        guard !lines.isEmpty else {
+            throw AccessFileError(line: nil, reason: "it has no rules, so no client has any permission")
+        }
         self.lines = lines
     }
 
@@ -92,15 +94,17 @@ extension AccessFile.Line {
     fileprivate init(_ words: [Substring]) throws(Mistake) {
         guard words.count == 3 else {
             throw Mistake(
-                "it has \(words.count == 1 ? "one word" : "\(words.count) words") and needs three: "
-                    + "client/NAME, a right, and clusters; a space in a name is written %20")
+                """
+                it has \(words.count == 1 ? "one word" : "\(words.count) words") and needs three: client/NAME, a \
+                permission, and clusters; a space in a name is written %20
+                """)
         }
         let who = words[0].split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
         guard who.count == 2, let role = CertifiedName.Role(rawValue: String(who[0])) else {
             throw Mistake("'\(words[0])' begins neither with client/ nor with node/")
         }
         let right = Right(rawValue: String(words[1]))
-        guard right != nil || words[1] == "none" else { throw Mistake("'\(words[1])' is none of \(Self.rights)") }
+        guard right != nil || words[1] == "none" else { throw Mistake("'\(words[1])' is not one of \(Self.rights)") }
         self.init(
             role: role, names: try Self.pattern(who[1]), right: right, clusters: try Self.pattern(words[2]))
         guard role == .client || (right == nil && clusters.matchesAll) else {
@@ -110,7 +114,7 @@ extension AccessFile.Line {
 
     /// Whatever stands for no name that somebody can have is a mistake: a line that takes a right away would have no effect.
     private static func pattern(_ text: Substring) throws(Mistake) -> NamePattern {
-        guard !text.isEmpty else { throw Mistake("a name is missing behind the /") }
+        guard !text.isEmpty else { throw Mistake("a name is missing after the /") }
         if let sign = text.first(where: Self.isMisplaced) {
             throw Mistake(
                 "'\(text)' has '\(sign)' in it: write \(code(of: sign)) if that belongs to the name, and a "
@@ -125,7 +129,7 @@ extension AccessFile.Line {
         }
         // The rule is the same for all names.
         do { _ = try ClusterName(texts.joined(separator: "*")) } catch {
-            throw Mistake("'\(text)' can be no name: \(error.reason); each name needs a line of its own")
+            throw Mistake("'\(text)' is not a valid name: \(error.reason); each name needs a line of its own")
         }
         return NamePattern(between: texts)
     }

@@ -36,7 +36,9 @@ public struct Grants: Equatable, Sendable {
     public func refusal(of right: Right, to cluster: ClusterName?) -> String? {
         let rights = cluster.map { self.rights(to: $0) } ?? rightsToAll
         if rights.include(right) { return nil }
-        guard let cluster else { return "\(name) may not \(right.verb) all clusters: to all it has \(rights)" }
+        guard let cluster else {
+            return "\(name) may not \(right.verb) all clusters: for all clusters it has \(rights)"
+        }
         return "\(name) may not \(right.verb) cluster \(cluster): it has \(rights)"
     }
 }

@@ -41,6 +41,6 @@ public struct Rights: OptionSet, Sendable, CustomStringConvertible {
     /// Their names, or `no right`.
     public var description: String {
         let names = Right.allCases.filter(include).map(\.rawValue)
-        return names.isEmpty ? "no right" : names.joined(separator: ", ")
+        return names.isEmpty ? "no permissions" : names.joined(separator: ", ")
     }
 }

@@ -25,7 +25,7 @@ package struct ConnectFailure {
             return reason.map { ConnectFailure($0).text(of: target) } ?? "\(target) has no address to connect to"
         case let error as HostNameError: return "\(target) can't be reached: \(error)"
         case ChannelError.connectTimeout(let time):
-            return "\(target) did not take the connection within \(time.nanoseconds / 1_000_000) ms"
+            return "\(target) did not accept the connection within \(time.nanoseconds / 1_000_000) ms"
         case let error as IOError where error.errnoCode == ECONNREFUSED: return "\(target) refused the connection"
         default: return "\(target) can't be reached: \(reason)"
         }

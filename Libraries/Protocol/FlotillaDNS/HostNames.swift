@@ -76,7 +76,7 @@ package final class HostNames: Sendable {
         // With known addresses, wait only briefly: they are probably still right.
         loop.scheduleTask(in: isKnown ? min(patience, .milliseconds(100)) : patience) {
             self.giveUp(
-                promise, place, "no name server has answered within \(self.patience.nanoseconds / 1_000_000) ms")
+                promise, place, "no name server has responded within \(self.patience.nanoseconds / 1_000_000) ms")
         }
         return promise.futureResult
     }

@@ -96,7 +96,8 @@ extension Trust {
         let all = try Credentials.certificates(file)
         for certificate in all {
             guard case .isCertificateAuthority = try? certificate.extensions.basicConstraints else {
-                throw SecurityFileError("\(file.path) has a certificate that is no authority's: \(certificate.title)")
+                throw SecurityFileError(
+                    "\(file.path) has a certificate that is not a CA certificate: \(certificate.title)")
             }
             // BoringSSL believes nobody whose chain does not end with an authority that has signed itself.
             guard all.contains(where: { $0.hasSigned(certificate) }) else {
@@ -114,7 +115,7 @@ extension Credentials {
         var all: [Certificate] = []
         for block in try PEMBlock.read(file).blocks {
             // Everybody may read this file.
-            if block.isKey { throw SecurityFileError("\(file.path) has a private key, which must not stand there") }
+            if block.isKey { throw SecurityFileError("\(file.path) must not contain a private key") }
             guard block.isCertificate else { continue }
             do { all.append(try Certificate(reading: block.bytes)) } catch {
                 throw SecurityFileError(
@@ -145,7 +146,7 @@ extension Credentials {
         guard let block = blocks.first else { throw SecurityFileError("\(file.path) has no private key in PEM") }
         guard blocks.count == 1 else { throw SecurityFileError("\(file.path) has more than one private key") }
         guard !block.isEncrypted else {
-            throw SecurityFileError("\(file.path) is encrypted, and nobody could give the password at each start")
+            throw SecurityFileError("\(file.path) is encrypted, which is not supported: use a key without a password")
         }
         let key: Certificate.PrivateKey
         let bytes: [UInt8]
@@ -154,7 +155,7 @@ extension Credentials {
             // Written anew, as BoringSSL does not read every encoding: it needs the public part in SEC1, for example.
             bytes = try key.serializeAsPEM().derBytes
         } catch {
-            throw SecurityFileError("\(file.path) is damaged, or is not \(Certificate.keyKinds)")
+            throw SecurityFileError("\(file.path) is corrupted, or is not \(Certificate.keyKinds)")
         }
         // BoringSSL does not accept what these sign, unless it is told to on both sides.
         if P521.Signing.PublicKey(key.publicKey) != nil || Curve25519.Signing.PublicKey(key.publicKey) != nil {

@@ -38,7 +38,7 @@ struct PEMBlock: Equatable, Sendable {
             }
             if label("END", line) == begun {
                 guard let bytes = Data(base64Encoded: text), !bytes.isEmpty else {
-                    throw SecurityFileError("\(file.path): what begins in line \(place) is no PEM")
+                    throw SecurityFileError("\(file.path): the block that begins in line \(place) is not valid PEM")
                 }
                 blocks.append(PEMBlock(label: begun, bytes: Array(bytes), isEncrypted: isEncrypted, line: place))
                 start = nil
@@ -49,7 +49,9 @@ struct PEMBlock: Equatable, Sendable {
                 text += line.filter { !$0.isWhitespace }
             }
         }
-        if let start { throw SecurityFileError("\(file.path): what begins in line \(start.line) has no end") }
+        if let start {
+            throw SecurityFileError("\(file.path): the block that begins in line \(start.line) has no END line")
+        }
         return (blocks, strayEnds)
     }
 

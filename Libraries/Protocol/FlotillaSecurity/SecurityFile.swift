@@ -29,7 +29,7 @@ package struct SecurityFile: Equatable, Sendable {
         defer { close(file) }
         var status = stat()
         guard fstat(file, &status) == 0 else { throw Self.failure("read", path) }
-        guard status.st_mode & S_IFMT == S_IFREG else { throw SecurityFileError("\(path) is no file") }
+        guard status.st_mode & S_IFMT == S_IFREG else { throw SecurityFileError("\(path) is not a file") }
         self.path = path
         permissions = UInt32(status.st_mode & 0o777)
         bytes = try Self.content(of: file, path)
@@ -48,7 +48,7 @@ package struct SecurityFile: Equatable, Sendable {
             guard count > 0 else { throw failure("read", path) }
             bytes += part.prefix(count)
             guard bytes.count <= Limits.securityFileBytes else {
-                throw SecurityFileError("\(path) has more than the \(Limits.securityFileBytes) bytes that are read")
+                throw SecurityFileError("\(path) is larger than the limit of \(Limits.securityFileBytes) bytes")
             }
         }
     }
@@ -73,7 +73,7 @@ package struct SecurityFile: Equatable, Sendable {
             let mark: [UInt8] = [0xef, 0xbb, 0xbf]
             let rest = bytes.starts(with: mark) ? bytes.dropFirst(mark.count) : bytes[...]
             guard let text = String(validating: rest, as: UTF8.self) else {
-                throw SecurityFileError("\(path) is no text in UTF-8")
+                throw SecurityFileError("\(path) is not UTF-8 text")
             }
             return text
         }

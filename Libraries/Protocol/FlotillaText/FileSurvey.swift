@@ -84,9 +84,11 @@ package struct FileSurvey: Sendable {
         }
         guard let line = strayLine, !keepsBytes else { return .utf8 }
         if let other = longCharacterLine {
-            throw FileFinding(line: line, "is no UTF-8, but line \(other) is; save the file as UTF-8")
+            throw FileFinding(line: line, "is not UTF-8, but line \(other) is; save the file as UTF-8")
         }
-        guard !hasZero else { throw FileFinding(line: line, "is no UTF-8, nor any other text; save the file as UTF-8") }
+        guard !hasZero else {
+            throw FileFinding(line: line, "is not UTF-8, nor any other text; save the file as UTF-8")
+        }
         return .windows1252
     }
 

@@ -89,6 +89,6 @@ package enum TypedText {
     static func checkEncoding(_ text: UnsafePointer<CChar>, of name: String) throws(Mistake) {
         let bytes = Array(UnsafeRawBufferPointer(start: text, count: strlen(text)))
         guard !UTF8Text.isValid(bytes) else { return }
-        throw Mistake(description: "\(name) is no UTF-8: \(String(decoding: VisibleText.lines(bytes), as: UTF8.self))")
+        throw Mistake(description: "\(name) is not UTF-8: \(String(decoding: VisibleText.lines(bytes), as: UTF8.self))")
     }
 }

@@ -41,7 +41,7 @@ extension ClusterClient where Machine == KeyValue {
         timeout: Duration? = nil
     ) async throws -> Bool {
         if let seen, seen.key != KeyValue.Key(of: key) {
-            throw FlotillaError(.invalidArgument, "what was seen belongs to another key")
+            throw FlotillaError(.invalidArgument, "the ifUnchanged item belongs to another key")
         }
         return try await put(key, value.byteBuffer, ifIndex: seen?.index ?? .zero, timeout).reply == .stored
     }

@@ -47,7 +47,7 @@ extension ClusterClient where Machine == Queue {
         switch reply {
         case .enqueued(_, let isNew): return isNew
         case .full: throw FlotillaError(.busy, "the queue \(name) is full")
-        case .done, .noSession: throw FlotillaError(.internalError, "the machine replies with something else")
+        case .done, .noSession: throw FlotillaError(.internalError, "unexpected reply from the state machine")
         }
     }
 

@@ -11,7 +11,7 @@ extension ClusterClient where Machine == Queue {
         let answer = try await observed(as: "limits").query(.status, timeout: timeout)
         guard case .status(let status) = answer, let limits = status.limits else {
             throw FlotillaError(
-                .unsupported, "the leader of \(name) has an earlier release, which does not tell limits")
+                .unsupported, "the leader of \(name) has an earlier release, which does not report limits")
         }
         return limits
     }
@@ -35,7 +35,7 @@ extension ClusterClient where Machine == Queue {
         let changes = Queue.LimitChanges(
             deliveriesMax: deliveriesMax.map { UInt32(clamping: $0) }, messagesMax: messagesMax, bytesMax: bytesMax)
         guard changes.arePossible else {
-            throw FlotillaError(.invalidArgument, "no queue can have room for so many messages or bytes")
+            throw FlotillaError(.invalidArgument, "the queue's message or byte limit is too large")
         }
         _ = try await observed(as: "changeLimits").processNew(.changeLimits(changes), timeout: timeout)
     }

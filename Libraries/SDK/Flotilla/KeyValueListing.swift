@@ -40,7 +40,7 @@ public struct KeyValueListing: AsyncSequence, Sendable {
             let answer = try await listing.keys.query(
                 query, consistency: listing.consistency, timeout: listing.timeout)
             guard case .page(let items, let more) = answer else {
-                throw FlotillaError(.internalError, "the machine answers a listing with something else")
+                throw FlotillaError(.internalError, "unexpected result of a listing from the state machine")
             }
             page = items[...]
             last = items.last?.key

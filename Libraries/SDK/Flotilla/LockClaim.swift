@@ -70,12 +70,12 @@ struct LockClaim: Sendable {
     /// have the lock.
     private func refusal(after error: any Error) -> any Error {
         if error is TimeIsOver {
-            return FlotillaError(.timeout, "others had lock '\(lock)' for as long as it was waited for")
+            return FlotillaError(.timeout, "timed out waiting for lock '\(lock)', which is held by another owner")
         }
         guard let error = error as? FlotillaError, error.code == .timeout || error.fate != .notApplied else {
             return error
         }
-        return FlotillaError(.noLeader, "lock '\(lock)' was not had: \(error.message)", leader: error.leader)
+        return FlotillaError(.noLeader, "lock '\(lock)' was not acquired: \(error.message)", leader: error.leader)
     }
 
     private func awaitTurn() async throws {
@@ -144,9 +144,9 @@ struct LockClaim: Sendable {
         switch result.reply {
         case .granted(let token): return Standing(token: token, index: result.index, session: session)
         case .waiting: return Standing(token: nil, index: result.index, session: session)
-        case .full: throw FlotillaError(.busy, "the cluster \(locks.name) has as many owners of locks as it may have")
+        case .full: throw FlotillaError(.busy, "the cluster \(locks.name) has reached its limit of lock owners")
         case .noSession, .released, .notHeld:
-            throw FlotillaError(.internalError, "the machine replies with something else")
+            throw FlotillaError(.internalError, "unexpected reply from the state machine")
         }
     }
 

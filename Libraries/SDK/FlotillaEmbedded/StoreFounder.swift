@@ -54,14 +54,15 @@ struct StoreFounder: Sendable {
         let here = try await client.overview(at: door)
         let server = here.servers.first { $0.cluster == id && $0.state != "lost" }
         if let server, server.machine != machine {
-            throw FlotillaError(.invalidArgument, "store \(id) has the machine \(server.machine), and not \(machine)")
+            throw FlotillaError(
+                .invalidArgument, "store \(id) has the state machine \(server.machine), and not \(machine)")
         }
         // One without a vote may have been made for a change of members that never came about.
         if let server, server.state != "nonVoter" {
             if server.state == "removed" { logger.warning("node \(here.node.name) was removed from store \(id)") }
             return nil
         }
-        guard server != nil || !here.mayHave(id) else { return "what node \(here.node.name) has of it is damaged" }
+        guard server != nil || !here.mayHave(id) else { return "its data on node \(here.node.name) is corrupted" }
         let answers = await askOthers()
         // Nodes that have not answered count as `silent` below, and keep a new store from starting.
         let others = answers.compactMap { try? $0.state.get() }
@@ -73,9 +74,12 @@ struct StoreFounder: Sendable {
         guard server == nil else { return "no other node has it" }
         let silent = answers.compactMap(\.silence)
         guard silent.isEmpty else {
-            return "one is begun only when each node has said that it has none; \(silent.joined(separator: "; "))"
+            return """
+                a store is created only after every node has reported that it has none; \
+                \(silent.joined(separator: "; "))
+                """
         }
-        guard all.first == own else { return "\(all[0]) is about to begin it" }
+        guard all.first == own else { return "\(all[0]) is about to create it" }
         return try await begin(with: answers, here.node)
     }
 
@@ -174,7 +178,8 @@ struct StoreFounder: Sendable {
             throw FlotillaError(.invalidArgument, "\(owner) and \(other.owner) have different stores named \(id)")
         }
         guard there.machine == machine else {
-            throw FlotillaError(.invalidArgument, "store \(id) has the machine \(there.machine), and not \(machine)")
+            throw FlotillaError(
+                .invalidArgument, "store \(id) has the state machine \(there.machine), and not \(machine)")
         }
         return try await withStore(at: owner) { try await join($0, there, here) }
     }
@@ -205,7 +210,7 @@ struct StoreFounder: Sendable {
             {
                 return "the other nodes have not met this one yet: \(error.message)"
             }
-            return "its other members replace \(namesake.id), whose data is on another disk than this node's"
+            return "its other members replace \(namesake.id), whose data is in another data directory than this node's"
         }
         try await cluster.addMember(on: here.name)
         return "its other members bring this node up to date"

@@ -119,7 +119,7 @@ public final class StoreService: Service {
         guard Set(all).count == all.count, all.count <= Limits.members, all.contains(own) else {
             throw FlotillaError(
                 .invalidArgument,
-                "\(own) must be one of at most \(Limits.members) different addresses, not of \(addresses)")
+                "the addresses \(addresses) must be distinct, include \(own), and number at most \(Limits.members)")
         }
         func name(_ address: NodeAddress) throws -> NodeName { try NodeName("\(address)".replacing(":", with: "-")) }
         var configuration = NodeConfiguration(name: try name(own), listen: own, dataDirectory: directory)
@@ -135,7 +135,8 @@ public final class StoreService: Service {
         configure(&configuration)
         if configuration.reservedPort?.address != configuration.listen { configuration.reservedPort = nil }
         guard configuration.listen.port > 0, all.allSatisfy({ $0.port > 0 }) else {
-            throw FlotillaError(.invalidArgument, "a node of a store with several nodes must listen on a certain port")
+            throw FlotillaError(
+                .invalidArgument, "a node of a store with several nodes must listen on a fixed port, not port 0")
         }
         // If the program names its nodes itself, the names of the others are known only once they have answered.
         if configuration.name == (try name(own)), configuration.peers.isEmpty {

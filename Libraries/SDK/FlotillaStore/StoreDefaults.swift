@@ -30,7 +30,7 @@ struct StoreDefaults {
         configuration.accessFile = try setting("FLOTILLA_ACCESS_FILE") { TypedText.word($0) }
         configuration.tls = try setting("FLOTILLA_TLS") { text in
             if let mode = TypedText.choice(text, of: TLSMode.allCases.map { ($0.rawValue, $0) }) { return mode }
-            throw FlotillaError(.invalidArgument, "'\(text)' is none of off, accept and require")
+            throw FlotillaError(.invalidArgument, "'\(text)' is not one of off, accept and require")
         }
         return configuration
     }

@@ -35,8 +35,10 @@ public struct MachineRegistry: Sendable {
         guard let (name, types) = namesakes.filter({ $0.value.count > 1 }).min(by: { $0.key < $1.key }) else { return }
         throw FlotillaError(
             .invalidArgument,
-            "the machines \(types.map { String(reflecting: $0) }.joined(separator: " and ")) share the name '\(name)', so one "
-                + "would run on the other's data. Give the new one its own `static var registryName`")
+            """
+            the state machines \(types.map { String(reflecting: $0) }.joined(separator: " and ")) share the name \
+            '\(name)', so one would run on the other's data. Give the new one its own `static var registryName`
+            """)
     }
 
     /// Registers a machine under a name. Replaces a machine that has the name already.
@@ -98,10 +100,11 @@ public struct MachineRegistry: Sendable {
     ) throws(FlotillaError) -> sending HostedMachine {
         guard let factory = factories[name] else {
             throw FlotillaError(
-                .unknownMachine, "no machine is named '\(name)' here; there are \(names.joined(separator: ", "))")
+                .unknownMachine,
+                "no state machine is named '\(name)' here; available: \(names.joined(separator: ", "))")
         }
         do { return try factory(configuration) } catch {
-            throw FlotillaError(.invalidArgument, "machine '\(name)' refuses its configuration: \(error)")
+            throw FlotillaError(.invalidArgument, "state machine '\(name)' rejects its configuration: \(error)")
         }
     }
 

@@ -163,7 +163,7 @@ final class TestCaller: ClientConnectionOwner {
         _ write: (ServerUID, UInt64, inout ByteBuffer) -> Void
     ) throws(FlotillaError) -> Answer {
         let end = world.scheduler.now + Self.patience
-        var last = FlotillaError(.noLeader, "nobody leads the cluster")
+        var last = FlotillaError(.noLeader, "the cluster has no leader")
         while world.scheduler.now < end {
             let asked: Int
             if let member { asked = member } else { asked = try needsMajority ? leaderOfMajority() : leader() }
@@ -178,7 +178,7 @@ final class TestCaller: ClientConnectionOwner {
             if let result = results.removeValue(forKey: number) {
                 return Answer(bytes: result.reply, index: result.index, member: asked)
             }
-            last = refusals.removeValue(forKey: number) ?? FlotillaError(.timeout, "member \(asked) does not answer")
+            last = refusals.removeValue(forKey: number) ?? FlotillaError(.timeout, "member \(asked) does not respond")
             // Lets time pass even if nothing happens, so that the loop ends.
             pass(20_000_000)
             if world.violation != nil { throw failure("go on") }

@@ -82,6 +82,6 @@ extension TestCluster {
             guard let own, let target, own.hasMachine else { return failure != nil }
             return failure != nil || own.applied >= target
         }
-        if let failure { throw FlotillaError(.halted, "the machine of member \(member) has failed \(failure)") }
+        if let failure { throw FlotillaError(.halted, "the state machine of member \(member) has failed \(failure)") }
     }
 }

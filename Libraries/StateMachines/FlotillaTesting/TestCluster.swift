@@ -126,7 +126,7 @@ public final class TestCluster<Machine: StateMachine> {
     private func read<Value: WireCodable>(_ bytes: ByteBuffer) throws(FlotillaError) -> Value {
         try stage.determinism.throwIfMistaken()
         do { return try Value(wholePiece: bytes) } catch {
-            throw FlotillaError(.malformed, "what the machine says can't be read as \(Value.self): \(error)")
+            throw FlotillaError(.malformed, "the state machine's output can't be read as \(Value.self): \(error)")
         }
     }
 

@@ -59,7 +59,7 @@ package struct ServiceSettings: Sendable {
     ) throws -> Number? {
         guard let text = text(name, flag).map({ TypedText.word($0) }) else { return nil }
         guard let number = Number(text), range.contains(number) else {
-            throw ServiceSettingError(name, "'\(text)' is no number from \(range.lowerBound) to \(range.upperBound)")
+            throw ServiceSettingError(name, "'\(text)' is not a number from \(range.lowerBound) to \(range.upperBound)")
         }
         return number
     }
@@ -71,7 +71,7 @@ package struct ServiceSettings: Sendable {
         guard let text = text(name, flag) else { return nil }
         guard let value = TypedText.choice(text, of: Value.allCases.map { ($0.rawValue, $0) }) else {
             let all = Value.allCases.map(\.rawValue).joined(separator: ", ")
-            throw ServiceSettingError(name, "'\(text)' is none of \(all)")
+            throw ServiceSettingError(name, "'\(text)' is not one of \(all)")
         }
         return value
     }

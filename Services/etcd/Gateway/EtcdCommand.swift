@@ -13,70 +13,98 @@ package struct EtcdCommand: AsyncParsableCommand {
     /// What `--help` says.
     package static let configuration = CommandConfiguration(
         commandName: "flotilla-etcd",
-        abstract: "Lets the clients of etcd use a Flotilla cluster.",
+        abstract: "Runs a gateway that lets etcd clients use a Flotilla cluster.",
         discussion: """
-            It serves etcd's v3 API as gRPC and as JSON on one port, and starts its cluster if no node has it. It stores \
-            nothing itself. Run one beside each node. Every option has an environment variable: FLOTILLA_ and its name in \
-            capitals, - as _.
+            The gateway serves etcd's v3 API as gRPC and as JSON on one port. It keeps no data itself: the keys are in \
+            a Flotilla cluster, called a store, which the gateway creates if it does not exist. Run one gateway beside \
+            each node.
+
+            You can also set every option with an environment variable: FLOTILLA_ followed by the option's name in \
+            upper case, as in FLOTILLA_LOG_LEVEL.
             """,
         version: "\(Release.current)")
 
-    @Option(help: "Nodes to connect to; the others are found through them (default 127.0.0.1:7401).")
+    @Option(help: "The nodes to connect to, separated by commas. Other nodes are discovered (default 127.0.0.1:7401).")
     var endpoints: String?
-    @Option(help: "HOST:PORT for etcd's clients (default 127.0.0.1:2379).") var listen: String?
-    @Option(help: "The cluster that has the keys (default etcd).") var cluster: String?
+    @Option(help: "The HOST:PORT to listen on for etcd clients (default 127.0.0.1:2379).") var listen: String?
+    @Option(help: "The cluster that stores the keys (default etcd).") var cluster: String?
     @Option(
-        help: ArgumentHelp("Serves a cluster on a port of its own. May be repeated.", valueName: "cluster=host:port"))
+        help: ArgumentHelp("Serve a cluster on a separate port. May be repeated.", valueName: "cluster=host:port"))
     var store: [String] = []
-    @Flag(help: "Gives the client with the certificate client/NAME the cluster etcd-NAME, and no other.")
+    @Flag(help: "Choose the store by client certificate: client/NAME can use only the cluster etcd-NAME.")
     var storeByCertificate = false
-    @Flag(help: "Serves only stores that exist, and never starts an empty one.") var neverCreate = false
-    @Option(help: ArgumentHelp("The URL in the list of members. Needed with 0.0.0.0.", valueName: "url"))
-    var advertiseClientUrl: String?
-    @Option(help: "The name in the list of members (default: the URL).") var name: String?
+    @Flag(help: "Serve only existing stores, and never create an empty store.") var neverCreate = false
     @Option(
         help: ArgumentHelp(
-            "All gateways, for the list of members. 'dialled' lists only the address that the client has used (default: those that run).",
+            "This gateway's URL in etcd's member list. Required when listening on 0.0.0.0.", valueName: "url"))
+    var advertiseClientUrl: String?
+    @Option(help: "This gateway's name in etcd's member list (default: its URL).") var name: String?
+    @Option(
+        help: ArgumentHelp(
+            """
+            The gateways to report in etcd's member list, or 'dialled' to report only the address that the client \
+            connected to (default: the running gateways).
+            """,
             valueName: "name=url,..."))
     var members: String?
-    @Option(help: "The node on the same host. It serves watches and serializable reads.") var home: String?
-    @Option(help: "The certificate for the nodes (see 'flotilla certs'). By default the clients' ports use it too.")
-    var certsDir: String?
-    @Option(help: ArgumentHelp("The certificate to show to clients.", valueName: "file")) var certFile: String?
-    @Option(help: ArgumentHelp("Its key.", valueName: "file")) var keyFile: String?
+    @Option(help: "The name of the node on this host, which is preferred for watches and serializable reads.")
+    var home: String?
     @Option(
-        help: ArgumentHelp("Clients need a certificate of these CAs. Its common name is their name.", valueName: "file")
+        help: """
+            The directory with the certificate for connecting to nodes (see 'flotilla certs'). By default, the client \
+            ports use the same certificate.
+            """)
+    var certsDir: String?
+    @Option(help: ArgumentHelp("The certificate to present to clients.", valueName: "file")) var certFile: String?
+    @Option(help: ArgumentHelp("The private key for --cert-file.", valueName: "file")) var keyFile: String?
+    @Option(
+        help: ArgumentHelp(
+            "Require client certificates signed by these CAs. The common name identifies the client.",
+            valueName: "file")
     )
     var trustedCaFile: String?
     @Option(
         defaultAsFlag: "true", parsing: .next,
-        help: ArgumentHelp("Refuses to start unless clients need certificates.", valueName: "bool"))
+        help: ArgumentHelp("Refuse to start unless the other options require client certificates.", valueName: "bool"))
     var clientCertAuth: String?
-    @Option(help: ArgumentHelp("TLS1.2 or TLS1.3, for clients (default TLS1.2).", valueName: "version"))
-    var tlsMinVersion: String?
-    @Flag(help: "Serves clients without TLS, although certs-dir is set for the nodes.") var plainClients = false
-    @Option(help: "What each client may do, in the format of the nodes' access file.") var accessFile: String?
-    @Option(help: ArgumentHelp("The most entries in each list of a transaction (default 128).", valueName: "count"))
-    var maxTxnOps: String?
-    @Option(help: ArgumentHelp("The longest request (default 1.5 MiB).", valueName: "bytes")) var maxRequestBytes:
-        String?
     @Option(
         help: ArgumentHelp(
-            "How often a quiet watch with progress_notify gets a message (default 600).", valueName: "seconds"))
+            "The minimum TLS version for clients: TLS1.2 or TLS1.3 (default TLS1.2).", valueName: "version"))
+    var tlsMinVersion: String?
+    @Flag(help: "Serve clients without TLS, even if --certs-dir is set.") var plainClients = false
+    @Option(help: "A file with each client's permissions, in the same format as a node's access file.")
+    var accessFile: String?
+    @Option(
+        help: ArgumentHelp(
+            "The maximum number of comparisons or operations in each list of a transaction (default 128).",
+            valueName: "count"))
+    var maxTxnOps: String?
+    @Option(help: ArgumentHelp("The maximum size of a request (default 1.5 MiB).", valueName: "bytes"))
+    var maxRequestBytes: String?
+    @Option(
+        help: ArgumentHelp(
+            "The interval between notifications to an idle watch with progress_notify (default 600).",
+            valueName: "seconds"))
     var progressIntervalSeconds: String?
     @Option(
         help: ArgumentHelp(
-            "Each store's limit for requests, watches and unsent answers (default 1 GiB).", valueName: "bytes"))
+            "Each store's memory limit for requests, watches and unsent responses (default 1 GiB).",
+            valueName: "bytes"))
     var bufferMaxBytes: String?
     @Option(
         help: ArgumentHelp(
-            "The gateway's memory. A sixth is for the buffers of all stores (default: no limit).", valueName: "bytes"))
+            "The gateway's memory limit. The buffers of all stores share one sixth of it (default: no limit).",
+            valueName: "bytes"))
     var memoryMaxBytes: String?
-    @Option(help: "HOST:PORT for /metrics of all stores, and for probes (default: none).") var metricsListen: String?
-    @Option(help: ArgumentHelp("The password for /metrics on that port; any user name will do.", valueName: "file"))
+    @Option(help: "The HOST:PORT on which to serve health probes and /metrics for all stores (default: none).")
+    var metricsListen: String?
+    @Option(
+        help: ArgumentHelp(
+            "A file with the password for /metrics on --metrics-listen. Any user name is accepted.", valueName: "file"))
     var webPasswordFile: String?
-    @Option(help: "trace, debug, info, notice, warning, error or critical (default info).") var logLevel: String?
-    @Option(help: "text or json (default text).") var logFormat: String?
+    @Option(help: "The log level: trace, debug, info, notice, warning, error or critical (default info).")
+    var logLevel: String?
+    @Option(help: "The log format: text or json (default text).") var logFormat: String?
 
     /// For the argument parser.
     package init() {}

@@ -120,14 +120,16 @@ final class Gateway: Service {
         let tenant = try tenants.open(cluster, at: port.bound(to: channel.localAddress?.port), for: channel)
         channel.closeFuture.whenComplete { _ in tenant.meter.connections.subtract(1, ordering: .relaxed) }
         guard tenant.meter.connections.add(1, ordering: .relaxed).newValue <= Self.connectionsPerStore else {
-            throw EtcdError(.resourceExhausted, "the store \(cluster) has \(Self.connectionsPerStore) connections")
+            throw EtcdError(
+                .resourceExhausted,
+                "the store \(cluster) has reached its limit of \(Self.connectionsPerStore) connections")
         }
         return EtcdClient(of: tenant, identity: identity)
     }
 
     private func cluster(of name: CertifiedName?) throws -> ClusterName {
         guard case .client(let client)? = name else {
-            throw EtcdError(.permissionDenied, "only the certificate of a client names a store")
+            throw EtcdError(.permissionDenied, "store-by-certificate requires a client certificate")
         }
         return try ClusterName("\(settings.cluster)-\(client)")
     }

@@ -11,27 +11,34 @@ package struct ExporterCommand: AsyncParsableCommand {
     /// What `--help` says.
     package static let configuration = CommandConfiguration(
         commandName: "flotilla-exporter",
-        abstract: "Shows a fleet to Prometheus, and on a page to people.",
+        abstract: "Serves Prometheus metrics and a status page for a fleet of Flotilla nodes.",
         discussion: """
-            It serves /metrics, /healthz, and a page at /. Every option has an environment variable: FLOTILLA_ and its name \
-            in capitals, - as _. Single servers are shown with --details only, or where a request asks for them: \
-            /metrics?details=PATTERN.
+            The exporter serves /metrics, /healthz, and a status page at /. Metrics of individual members are exported \
+            only with --details, or for a request to /metrics?details=PATTERN.
+
+            You can also set every option with an environment variable: FLOTILLA_ followed by the option's name in \
+            upper case, as in FLOTILLA_LOG_LEVEL.
             """,
         version: "\(Release.current)")
 
-    @Option(help: "Nodes to connect to; the others are found through them (default 127.0.0.1:7401).")
+    @Option(help: "The nodes to connect to, separated by commas. Other nodes are discovered (default 127.0.0.1:7401).")
     var endpoints: String?
-    @Option(help: "The certificate to show to nodes, and to whoever opens a page (see 'flotilla certs').")
+    @Option(
+        help: "The directory with the certificate for connecting to nodes and serving HTTPS (see 'flotilla certs').")
     var certsDir: String?
-    @Option(help: "HOST:PORT to serve on (default 127.0.0.1:9464).") var listen: String?
-    @Option(help: ArgumentHelp("The password that the pages ask for; any user name will do.", valueName: "file"))
+    @Option(help: "The HOST:PORT to listen on (default 127.0.0.1:9464).") var listen: String?
+    @Option(
+        help: ArgumentHelp(
+            "A file with the password for the metrics and the status page. Any user name is accepted.",
+            valueName: "file"))
     var webPasswordFile: String?
-    @Option(help: "Seconds that a node may take to answer; it is shown as down then (default 5).") var timeout: String?
-    @Option(help: "Show the servers of these clusters one by one, separated by commas; * stands for any characters.")
+    @Option(help: "Seconds to wait for a node to respond before reporting it as down (default 5).") var timeout: String?
+    @Option(help: "Export metrics for each member of these clusters, separated by commas; * matches any characters.")
     var details: String?
-    @Option(help: "How many servers are shown one by one at most (default 100).") var detailLimit: String?
-    @Option(help: "trace, debug, info, notice, warning, error or critical (default info).") var logLevel: String?
-    @Option(help: "text or json (default text).") var logFormat: String?
+    @Option(help: "The maximum number of members to export individually (default 100).") var detailLimit: String?
+    @Option(help: "The log level: trace, debug, info, notice, warning, error or critical (default info).")
+    var logLevel: String?
+    @Option(help: "The log format: text or json (default text).") var logFormat: String?
 
     /// For the argument parser.
     package init() {}

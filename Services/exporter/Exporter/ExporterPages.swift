@@ -24,7 +24,7 @@ struct ExporterPages: Sendable {
         router.get("/fleet.json") { request, _ in
             let search = request.uri.queryParameters["search"].map { String($0) } ?? ""
             guard let order = FleetView.Order(rawValue: String(request.uri.queryParameters["sort"] ?? "trouble")) else {
-                throw HTTPError(.badRequest, message: "sort is none of trouble, name, size, used, loop")
+                throw HTTPError(.badRequest, message: "sort is not one of trouble, name, size, used, loop")
             }
             return try Self.json(await views.current().view.page(search: search, order: order))
         }

@@ -28,12 +28,13 @@ enum ClusterSettingsText {
             let (pattern, name, value) = try parts(of: text)
             guard let setting = settings.first(where: { $0.key.rawValue == name }) else {
                 let names = settings.map(\.key.rawValue).joined(separator: ", ")
-                throw SettingError(.clusterSettings, "'\(text)': '\(name)' is none of \(names)")
+                throw SettingError(.clusterSettings, "'\(text)': '\(name)' is not one of \(names)")
             }
             guard let number = Int(value), setting.range.contains(number) else {
                 let most = setting.range.upperBound == .max ? "" : " to \(setting.range.upperBound)"
                 throw SettingError(
-                    .clusterSettings, "'\(text)': '\(value)' is no whole number from \(setting.range.lowerBound)\(most)"
+                    .clusterSettings,
+                    "'\(text)': '\(value)' is not a whole number from \(setting.range.lowerBound)\(most)"
                 )
             }
             guard clusters[pattern]?[keyPath: setting.path] == nil else {
@@ -54,7 +55,7 @@ enum ClusterSettingsText {
     private static func parts(of text: String) throws -> (pattern: String, name: String, value: String) {
         // A cluster's name may hold a colon; that of a setting does not.
         guard let equals = text.lastIndex(of: "="), let colon = text[..<equals].lastIndex(of: ":") else {
-            throw SettingError(.clusterSettings, "'\(text)' is not written NAME:SETTING=VALUE")
+            throw SettingError(.clusterSettings, "'\(text)' is not in the form NAME:SETTING=VALUE")
         }
         let pattern = TypedText.word(text[..<colon])
         let name = pattern.hasSuffix("*") ? String(pattern.dropLast()) : pattern

@@ -15,95 +15,150 @@ package struct NodeCommand: AsyncParsableCommand {
     /// What `--help` says.
     package static let configuration = CommandConfiguration(
         commandName: "flotilla-node",
-        abstract: "Hosts Raft servers of any number of clusters.",
+        abstract: "Runs a node, which hosts members of any number of Raft clusters.",
         discussion: """
-            Every flag has an environment variable (FLOTILLA_ and its name in capitals, - as _; FLOTILLA_PEERS takes a \
-            list) and a key of the same name in the file that --config names (YAML or JSON; peers is a list). A flag \
-            goes before the environment, the environment before the file.
+            You can also set every option with an environment variable (FLOTILLA_ followed by the option's name in \
+            upper case, as in FLOTILLA_DATA_DIR), or with a key of the same name in the YAML or JSON file given by \
+            --config. For --peer, use FLOTILLA_PEERS or the key peers, and for --cluster-setting, use \
+            FLOTILLA_CLUSTER_SETTINGS or the key cluster-settings; these take lists. Options override the environment, \
+            and the environment overrides the file.
             """,
         version: "\(Release.current)")
 
-    @Option(help: "The node's name; its data directory belongs to it for good.") var name: String?
-    @Option(help: "HOST:PORT to listen on; port 0 lets the system choose.") var listen: String?
-    @Option(help: "HOST:PORT where others reach the node, if that is another.") var advertise: String?
-    @Option(help: "The zone that the node is in, such as a rack; new clusters are spread over zones.") var zone: String?
-    @Option(help: "normal or last-resort: whether the node leads only where no other can (default normal).")
+    @Option(help: "The node's name, which is recorded in the data directory and can't be changed.") var name: String?
+    @Option(help: "The HOST:PORT to listen on. With port 0, the system chooses a free port.") var listen: String?
+    @Option(help: "The HOST:PORT that other nodes and clients connect to, if it differs from --listen.")
+    var advertise: String?
+    @Option(help: "The node's failure zone, such as a rack. The members of a new cluster are spread across zones.")
+    var zone: String?
+    @Option(
+        help: """
+            normal or last-resort. With last-resort, a member on this node is the leader only while no other member \
+            can be (default normal).
+            """)
     var lead: String?
-    @Option(help: "Where the node's certificate is (see 'flotilla certs'); without it connections are not encrypted.")
+    @Option(
+        help: """
+            The directory with the node's certificate (see 'flotilla certs'). Without this option, connections are not \
+            encrypted.
+            """)
     var certsDir: String?
     @Option(
         help: "off, accept or require: whether connections may or must be encrypted (default require with --certs-dir)."
     )
     var tls: String?
-    @Option(help: "A file that says what clients may do; without it each certificate gives every right.")
+    @Option(help: "A file with each client's permissions. Without this option, every certificate has all permissions.")
     var accessFile: String?
-    @Option(help: "Where the node keeps its data.") var dataDir: String?
-    @Option(help: "Where the write-ahead log is, if not inside the data directory.") var walDataDir: String?
+    @Option(help: "The data directory.") var dataDir: String?
+    @Option(help: "The directory for the write-ahead log (default: wal in the data directory).") var walDataDir: String?
     @Option(name: .customLong("peer"), help: "NAME=HOST:PORT of another node; may be repeated.")
     var peers: [String] = []
-    @Option(help: "Entries in a segment (default 32768).") var segmentMaxEntries: String?
-    @Option(help: "Bytes of entries in a segment (default 67108864).") var segmentMaxBytes: String?
-    @Option(help: "A server with so much in memory goes into a segment when a log file is full (default 1048576).")
+    @Option(help: "The maximum number of Raft log entries in a segment file (default 32768).")
+    var segmentMaxEntries: String?
+    @Option(help: "The maximum total size of the entries in a segment file (default 67108864).")
+    var segmentMaxBytes: String?
+    @Option(
+        help: """
+            When a write-ahead log file is full, members with at least this many bytes of entries in memory flush them \
+            to segment files (default 1048576).
+            """)
     var flushMinBytes: String?
-    @Option(help: "Bytes of entries that are applied from one snapshot to the next (default 67108864).")
+    @Option(help: "Bytes of entries to apply between automatic snapshots (default 67108864).")
     var snapshotIntervalBytes: String?
-    @Option(help: "Entries from one snapshot that the machine asks for to the next (default 4096).")
+    @Option(help: "The minimum number of entries between snapshots that a state machine requests (default 4096).")
     var snapshotIntervalEntries: String?
-    @Option(help: "Entries from one checkpoint that the machine asks for to the next (default 16384).")
+    @Option(help: "The minimum number of entries between checkpoints that a state machine requests (default 16384).")
     var checkpointIntervalEntries: String?
-    @Option(help: "Entries before a snapshot that are kept for followers just behind (default 8192).")
+    @Option(help: "The number of entries to keep before a snapshot for slightly lagging followers (default 8192).")
     var logTailEntries: String?
-    @Option(help: "Snapshots from one rewriting of thin segments to the next (default 4).")
+    @Option(help: "The maximum number of snapshots between compactions of mostly obsolete segment files (default 4).")
     var majorCompactionInterval: String?
-    @Option(help: "Length of a write-ahead log file (default 67108864).") var walMaxSizeBytes: String?
-    @Option(help: "All write-ahead log files together; above it commands are refused (default 8589934592).")
+    @Option(help: "The size of each write-ahead log file (default 67108864).") var walMaxSizeBytes: String?
+    @Option(
+        help: """
+            The maximum total size of the write-ahead log. At the limit, commands are rejected (default 8589934592).
+            """)
     var walMaxTotalBytes: String?
-    @Option(help: "Write-ahead log files made ready ahead (default 2).") var walPreparedFiles: String?
-    @Option(help: "Full write-ahead log files that may wait for servers with little in them (default 4 to 12).")
+    @Option(help: "The number of write-ahead log files to create in advance (default 2).") var walPreparedFiles: String?
+    @Option(
+        help: """
+            The number of full write-ahead log files to keep before members with few entries are flushed to segment \
+            files (default 4 to 12).
+            """)
     var walMaxFilesBehind: String?
-    @Option(help: "true or false, without effect: entries are always verified.") var walComputeChecksums: String?
-    @Option(help: "auto, datasync, sync or o_sync (default auto).") var walSyncMethod: String?
+    @Option(help: "true or false. Has no effect, because checksums are always verified.")
+    var walComputeChecksums: String?
+    @Option(help: "How the write-ahead log is synced to disk: auto, datasync, sync or o_sync (default auto).")
+    var walSyncMethod: String?
     @Option(help: "default or o_sync: the old name of --wal-sync-method.") var walWriteStrategy: String?
     @Option(
-        help: "The memory that the node may use. Half is for data; above that, growth is refused (default: no limit).")
+        help: """
+            The node's memory limit. Half is for state machine data; when that half is used up, commands that add data \
+            are rejected (default: no limit).
+            """)
     var memoryMaxBytes: String?
-    @Option(help: "Entries in memory; above it commands are refused (default 1073741824, or an eighth of the memory).")
+    @Option(
+        help: """
+            The memory limit for Raft log entries. At the limit, commands are rejected (default 1073741824, or one \
+            eighth of --memory-max-bytes if that is less).
+            """)
     var memoryTableMaxBytes: String?
-    @Option(help: "Longest command (default 8388608, at most 16777216).") var commandMaxBytes: String?
+    @Option(help: "The maximum size of a command (default 8388608, at most 16777216).") var commandMaxBytes: String?
     @Option(
         help:
-            "Milliseconds of silence after which a leader is replaced; scales all timeouts between nodes (default 500)."
+            """
+            Milliseconds for which a leader may be unreachable before it is replaced. The other timeouts between nodes \
+            scale with this value (default 500).
+            """
     )
     var electionTimeoutMs: String?
-    @Option(help: "Seconds without a sign of its client after which a session ends (default 60).")
+    @Option(help: "Seconds without a keep-alive from the client after which a session expires (default 60).")
     var sessionLeaseSeconds: String?
-    @Option(help: "Client sessions that a cluster may have (default 10000).") var sessionsPerCluster: String?
-    @Option(help: "Days for which the data of deleted servers is kept where there is room; 0 for none (default 7).")
+    @Option(help: "The maximum number of client sessions per cluster (default 10000).") var sessionsPerCluster: String?
+    @Option(help: "Days to keep the data of deleted members, if disk space allows; 0 keeps nothing (default 7).")
     var keepDiscardedDays: String?
     @Option(
         help:
-            "Seconds after which the members of a node with an empty data directory are replaced; 0 for never (default 600)."
+            """
+            Seconds to wait before replacing the members of a node that has returned with an empty data directory; 0 \
+            means never (default 600).
+            """
     )
     var rebuildAfterSeconds: String?
-    @Option(help: "true or false: whether members and leaders move by themselves (default true).")
+    @Option(help: "true or false: whether members and leadership are moved automatically (default true).")
     var autoHeal: String?
-    @Option(help: "Seconds after which managed clusters move away from a silent node; 0 for never (default 1800).")
+    @Option(
+        help: """
+            Seconds for which a node may be unreachable before its members of managed clusters are replaced on other \
+            nodes; 0 means never (default 1800).
+            """)
     var replaceAfterSeconds: String?
-    @Option(help: "all, quorum or manual: when clusters run newer versions of their machines (default all).")
+    @Option(
+        help: """
+            When a cluster switches to a newer state machine version: all (once all members have it), quorum (once a \
+            majority has it) or manual (on 'flotilla upgrade finish') (default all).
+            """)
     var machineUpgrade: String?
     @Option(
-        help: "shipped, all or none: whose members halt when a majority has come to other results (default shipped).")
+        help: """
+            Which members halt (stop applying commands) when their results diverge from the majority: shipped (those \
+            with a built-in state machine), all or none (default shipped).
+            """)
     var haltDiffering: String?
-    @Option(help: "Seconds without a durable write after which leaders hand over (default 1).")
+    @Option(help: "Seconds for which disk writes may stall before leadership moves to other nodes (default 1).")
     var diskStallLimitSeconds: String?
-    @Option(help: "Seconds without a durable write after which the node ends (default 10).")
+    @Option(help: "Seconds for which disk writes may stall before the node exits (default 10).")
     var diskHangLimitSeconds: String?
     @Option(
         name: .customLong("cluster-setting"),
-        help: "NAME:SETTING=VALUE for the clusters of that name, or that begin so with a * after it; may be repeated.")
+        help: """
+            NAME:SETTING=VALUE overrides a setting for the cluster NAME. A * at the end of NAME matches any \
+            characters. May be repeated.
+            """)
     var clusterSettings: [String] = []
-    @Option(help: "trace, debug, info, notice, warning, error or critical (default info).") var logLevel: String?
-    @Option(help: "text or json (default text).") var logFormat: String?
+    @Option(help: "The log level: trace, debug, info, notice, warning, error or critical (default info).")
+    var logLevel: String?
+    @Option(help: "The log format: text or json (default text).") var logFormat: String?
     @Option(help: "A YAML or JSON file with any of these settings.") var config: String?
 
     /// For the argument parser.

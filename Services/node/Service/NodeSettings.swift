@@ -138,7 +138,7 @@ struct NodeSettings {
         var peers: [(name: NodeName, address: NodeAddress)] = []
         for text in layers.list(.peers) {
             let parts = text.unicodeScalars.split(separator: "=", maxSplits: 1).map { TypedText.word(String($0)) }
-            guard parts.count == 2 else { throw SettingError(.peers, "'\(text)' is not written NAME=HOST:PORT") }
+            guard parts.count == 2 else { throw SettingError(.peers, "'\(text)' is not in the form NAME=HOST:PORT") }
             let peer = (name: try name(parts[0], .peers), address: try address(parts[1], .peers))
             if let other = peers.first(where: { $0.name == peer.name && $0.address != peer.address }) {
                 throw SettingError(.peers, "\(peer.name) has two addresses, \(other.address) and \(peer.address)")

@@ -53,7 +53,7 @@ struct SettingLayers {
                 content = .string(try plainText(scalar, of: name, in: file))
             } else {
                 guard let elements = elements(of: node) else {
-                    throw SettingError(key, "is neither a text nor a list of texts (in \(file))")
+                    throw SettingError(key, "is neither a string nor a list of strings (in \(file))")
                 }
                 try checkShape(of: node, key, in: file)
                 content = .stringArray(elements)
@@ -67,7 +67,7 @@ struct SettingLayers {
     private static func checkShape(of node: Node, _ key: SettingKey, in file: String) throws {
         if let inner = node.mapping?.keys.lazy.compactMap({ $0.string.flatMap(SettingKey.init) }).first {
             throw SettingError(
-                inner, "stands below \(key.rawValue); each setting begins at the start of its line (in \(file))")
+                inner, "is indented below \(key.rawValue); each setting begins at the start of its line (in \(file))")
         }
         guard key.isList else {
             throw SettingError(key, "takes one value, not a \(node.mapping == nil ? "list" : "mapping") (in \(file))")
@@ -147,7 +147,7 @@ struct SettingLayers {
     func size(_ key: SettingKey) throws -> Int? {
         guard let text = text(key) else { return nil }
         guard let number = Int(text), number > 0 else {
-            throw SettingError(key, "'\(text)' is no whole number above zero")
+            throw SettingError(key, "'\(text)' is not a whole number above zero")
         }
         return number
     }
@@ -156,7 +156,7 @@ struct SettingLayers {
     func count(_ key: SettingKey, atLeast least: Int = 0, atMost most: Int) throws -> Int? {
         guard let text = text(key) else { return nil }
         guard let number = Int(text), (least...most).contains(number) else {
-            throw SettingError(key, "'\(text)' is no whole number from \(least) to \(most)")
+            throw SettingError(key, "'\(text)' is not a whole number from \(least) to \(most)")
         }
         return number
     }
@@ -165,7 +165,7 @@ struct SettingLayers {
     func seconds(_ key: SettingKey) throws -> Duration? {
         guard let text = text(key) else { return nil }
         guard let number = Double(text), number >= 0.001, number <= 86_400 else {
-            throw SettingError(key, "'\(text)' is no number of seconds above zero and up to a day")
+            throw SettingError(key, "'\(text)' is not a number of seconds above zero and up to a day")
         }
         return .milliseconds(Int64((number * 1_000).rounded()))
     }
@@ -175,7 +175,7 @@ struct SettingLayers {
         guard let text = text(key) else { return nil }
         guard let choice = TypedText.choice(text, of: choices) else {
             let words = choices.map(\.word).joined(separator: ", ")
-            throw SettingError(key, "'\(text)' is none of \(words)")
+            throw SettingError(key, "'\(text)' is not one of \(words)")
         }
         return choice
     }

@@ -3,14 +3,17 @@ import ArgumentParser
 /// Copies the sources with all bugs planted, each guarded by its switch.
 package struct PlantCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
-        commandName: "plant", abstract: "Copies the sources with all planted bugs in them, and prints their names.",
-        discussion: "A program that is built from the copy has the bug that \(PlantedSources.variable) names.")
+        commandName: "plant",
+        abstract: "Copies the sources, inserts all mutants (deliberate bugs), and prints their names.",
+        discussion: """
+            In a program built from the copy, the variable \(PlantedSources.variable) selects the active mutant.
+            """)
 
-    @Option(help: "the repository to copy")
+    @Option(help: "The repository to copy.")
     var sources = "."
-    @Option(help: "the directory of the bugs")
+    @Option(help: "The directory with the .mutant files.")
     var mutants = "Tests/Mutants"
-    @Option(help: "where the copy goes")
+    @Option(help: "The directory for the copy.")
     var into: String
 
     package init() {}

@@ -5,23 +5,23 @@ import Foundation
 /// Runs seeds.
 struct RunCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "run", abstract: "Runs the worlds of some seeds and says what was met and what was broken.")
+        commandName: "run", abstract: "Runs one simulation per seed, and reports coverage and rule violations.")
 
-    @Option(help: ArgumentHelp("The seeds, as 7 or as 1..2000.", valueName: "a..b"))
+    @Option(help: ArgumentHelp("A seed or a range, such as 7 or 1..2000.", valueName: "a..b"))
     var seeds = SeedRange(first: 1, last: 100)
-    @Option(help: "How many worlds run at a time.")
+    @Option(help: "The number of simulations to run in parallel.")
     var threads = ProcessInfo.processInfo.activeProcessorCount
-    @Option(help: "After how many failures to stop.")
+    @Option(help: "Stop after this many failures.")
     var failures = 3
-    @Option(help: ArgumentHelp("Only these of the seed's faults, by their numbers.", valueName: "numbers"))
+    @Option(help: ArgumentHelp("Inject only the faults with these numbers.", valueName: "numbers"))
     var keep: String?
-    @Option(help: ArgumentHelp("Hold this trial in every world, and no other.", valueName: "name"))
+    @Option(help: ArgumentHelp("Run only this trial (test scenario) for every seed.", valueName: "name"))
     var trial: Trial.Kind?
-    @Flag(help: "Print everything that happens. For one seed.")
+    @Flag(help: "Print every event. Requires a single seed.")
     var trace = false
     @Flag(help: "Print the hash of each seed's trace.")
     var hashes = false
-    @Flag(help: "Do not look for the fewest faults that make a failing seed fail.")
+    @Flag(help: "Do not reduce a failing seed to the fewest faults that reproduce the failure.")
     var noShrink = false
 
     func validate() throws {
@@ -29,7 +29,7 @@ struct RunCommand: ParsableCommand {
         guard seeds.count == 1 || (keep == nil && !trace) else {
             throw ValidationError("--keep and --trace are for a single seed")
         }
-        if keep != nil, keptFaults == nil { throw ValidationError("--keep takes numbers with commas between them") }
+        if keep != nil, keptFaults == nil { throw ValidationError("--keep takes numbers separated by commas") }
     }
 
     private var keptFaults: Set<Int>? {

@@ -5,11 +5,11 @@ import FlotillaSimulation
 package struct TryCommand: ParsableCommand {
     package static let configuration = CommandConfiguration(
         commandName: "try",
-        abstract: "Runs one seed; exits with 1 and prints the rule and what happened if one is broken.")
+        abstract: "Runs one seed. If a rule is violated, prints the violation and exits with status 1.")
 
-    @Argument(help: "the seed")
+    @Argument(help: "The seed to run.")
     var seed: UInt64
-    @Option(help: ArgumentHelp("Hold this trial, and no other.", valueName: "name"))
+    @Option(help: ArgumentHelp("Run only this trial (test scenario).", valueName: "name"))
     var trial: Trial.Kind?
 
     package init() {}

@@ -160,7 +160,7 @@ extension SoakOperator {
         let address = "\(node.ports.listen)"
         try await repeatUntilDone("invariant 5: the forgotten \(node.name) refuses clients", node) {
             let outcome = try await commands.look("cluster", "list", "--timeout", "2", at: address)
-            return !outcome.succeeded && outcome.error.contains("forgot")
+            return !outcome.succeeded && outcome.error.contains("removed from the fleet")
         }
         let outcome = try await commands.look(
             "cluster", "start", fleet.newName(), "--members", node.name, "--timeout", "1", at: address)

@@ -108,7 +108,7 @@ import Testing
         mixed.append(0xE9)
         let files: [([UInt8], String)] = [
             ([0x1F, 0x8B, 0x08, 0, 1], "compressed"), ([0x50, 0x4B, 3, 4, 9], "a workbook"),
-            ([0xFF, 0xFE, 0, 0, 0x41, 0, 0, 0], "UTF-32"), (mixed, "line 2: is no UTF-8, but line 1 is"),
+            ([0xFF, 0xFE, 0, 0, 0x41, 0, 0, 0], "UTF-32"), (mixed, "line 2: is not UTF-8, but line 1 is"),
             ([0x61, 0x2C, 0x81], "neither UTF-8 nor code page 1252"), ([0x41, 0x2C, 0, 0xE9], "nor any other text"),
             ([0xFF, 0xFE, 0x41], "in the middle of a character"),
             ([0xFF, 0xFE, 0x41, 0xD8, 0x41, 0], "half a character"),

@@ -45,7 +45,8 @@ import Testing
     }
 
     private var refusal: ClientResponse {
-        .error(FlotillaError(.forbidden, "client/team may not administer all clusters: to all it has observe"))
+        .error(
+            FlotillaError(.forbidden, "client/team may not administer all clusters: for all clusters it has observe"))
     }
 
     @Test func `a restore takes the right to administer all clusters`() throws {

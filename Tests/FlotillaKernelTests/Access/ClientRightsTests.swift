@@ -29,7 +29,9 @@ import Testing
             let (done, refused) = (client.add(1, to: kv.uid)[0], client.add(1, to: other.uid)[0])
             #expect(client.results[done] != nil)
             #expect(client.rejections[refused]?.code == .forbidden)
-            #expect(client.rejections[refused]?.message == "client/app may not write to cluster other: it has no right")
+            #expect(
+                client.rejections[refused]?.message
+                    == "client/app may not write to cluster other: it has no permissions")
         }
         let request = client.ask(.deleteCluster(kv.uid, timeoutMilliseconds: 1_000))
         let reason = "client/app may not administer cluster kv: it has observe, read, write"
@@ -92,7 +94,7 @@ import Testing
         let fleet = try fleet("client/app admin kv")
         let client = try fleet.client(of: fleet[1], as: Speaker("client/app"))
         for request in [ClientRequest.listClusters(after: nil), .overview(after: nil, limit: 0), .listVersions] {
-            let reason = "client/app may not observe all clusters: to all it has no right"
+            let reason = "client/app may not observe all clusters: for all clusters it has no permissions"
             let asked = client.ask(request)
             #expect(client.response(asked) == .error(FlotillaError(.forbidden, reason)))
         }
@@ -150,8 +152,8 @@ import Testing
         #expect(client.results[added] != nil)
         #expect(
             forbidden(fleet) == [
-                "the access file of node n1 gives client/app no right",
-                "client/app may not write to cluster kv: it has no right",
+                "the access file of node n1 gives client/app no permissions",
+                "client/app may not write to cluster kv: it has no permissions",
             ])
         #expect(fleet[1].kernel.forbidden.count == 2)
     }
@@ -167,7 +169,7 @@ import Testing
         #expect(client.rejections[refused]?.code == .forbidden)
         fleet[1].kernel.setAccess(AccessRules(file: try AccessFile("client/b read *"), isEnforced: true))
         fleet.settle()
-        let reason = "the access file of node n1 gives client/app no right"
+        let reason = "the access file of node n1 gives client/app no permissions"
         #expect(client.responses[0] == .error(FlotillaError(.forbidden, reason)))
     }
 

@@ -65,7 +65,7 @@ struct AdmissionTests {
         try #require(fleet.run(atMost: 20_000) { fleet.voters() == [1, 2, 3] })
         fleet.kill(fleet[3])
         try fleet.restart(fleet[3], as: disk)
-        #expect(fleet.obstacle(of: 3)?.hasPrefix("the fleet counts on another disk") == true)
+        #expect(fleet.obstacle(of: 3)?.hasPrefix("the fleet expects another data directory") == true)
         #expect(fleet.run(atMost: 20_000) { fleet.voters() == [1, 2, 3] } && fleet.obstacle(of: 3) == nil)
     }
 }

@@ -54,7 +54,7 @@ import Testing
                 Issue.record("not refused: \(String(describing: client.response(change)))")
                 return
             }
-            #expect(error.message.contains("c@n4 is refused by its node"))
+            #expect(error.message.contains("c@n4 was rejected by its node"))
         } else {
             let undo = client.ask(
                 .changeMembers(server.uid, .remove(try ServerID("c@n4")), waits: true, timeoutMilliseconds: 5_000))

@@ -37,7 +37,7 @@ import Testing
         let search = try find(size: 4, at: 1)
         #expect(search.proposal.count == 3 && search.proposal.last == fleet[2].name && search.upCount == 2)
         #expect(!search.proposal.contains(fleet[3].name) && search.obstacle == "")
-        #expect(try find(size: 1, at: 1).obstacle.contains("silent: n2"))
+        #expect(try find(size: 1, at: 1).obstacle.contains("unreachable: n2"))
     }
 
     @Test func `a proposal is spread over the zones of the roster`() throws {

@@ -79,7 +79,7 @@ import Testing
             #expect(fleet.ask(.controlServer(name, .stop, timeoutMilliseconds: 1_000), at: 1) == .done)
         }
         let error = try fleet.tryStart(id: 1, on: [2], .named)?.failure
-        #expect(error?.code == .clusterExists && error?.message.contains("it is lost") == isLost)
+        #expect(error?.code == .clusterExists && error?.message.contains("in the lost state") == isLost)
         #expect(fleet.ask(.controlServer(name, .delete, timeoutMilliseconds: 1_000), at: 1) == .done)
         #expect(try fleet.tryStart(id: 2, on: [2], .named)?.started != nil)
     }

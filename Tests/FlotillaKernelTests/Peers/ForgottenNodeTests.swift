@@ -32,7 +32,7 @@ import Testing
     private func knows(_ number: Int, _ id: NodeID) -> Bool { fleet[number].kernel.peersByID[id] != nil }
 
     @Test func `a node that is up or has a member can't be forgotten`() throws {
-        #expect(refusal(try ask(1, 4))?.message == "node n4 is up: stop it for good first")
+        #expect(refusal(try ask(1, 4))?.message == "node n4 is up: stop it permanently first")
         #expect(refusal(try ask(1, 4, [fleet[4].id]))?.code == .refused)
         #expect(refusal(try ask(1, 1))?.code == .invalidArgument)
         fleet.kill(fleet[3])

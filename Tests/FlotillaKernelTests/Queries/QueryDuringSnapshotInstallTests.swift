@@ -36,7 +36,7 @@ import Testing
             if answers.last != answer { answers.append(answer) }
             await files.run(milliseconds: 100)
         }
-        #expect(!answers.contains { $0.contains("nowhere") })
+        #expect(!answers.contains { $0.contains("neither in memory nor on disk") })
         #expect(answers.last == "k: new, l: stays")
     }
 }

@@ -70,7 +70,7 @@ extension Kernel {
     /// Why nobody with this certificate may be connected.
     private func refusalOfSpeaker(of link: Link) -> FlotillaError? {
         guard let grants = link.grants, grants.isEmpty else { return nil }
-        let reason = "the access file of node \(identity.name) gives \(grants.name) no right"
+        let reason = "the access file of node \(identity.name) gives \(grants.name) no permissions"
         return isForbidden(reason, to: link) ? FlotillaError(.forbidden, reason) : nil
     }
 

@@ -26,7 +26,7 @@ extension Kernel {
         run: @escaping () -> Bool, refuse: @escaping (FlotillaError) -> Void
     ) {
         guard need == .nothing || answerRoom.admitsRequest(of: bytes, flow: flow) else {
-            return refuse(FlotillaError(.busy, "too many requests wait on \(identity.name)"))
+            return refuse(FlotillaError(.busy, "too many requests are waiting on \(identity.name)"))
         }
         answerRoom.chargeRequest(of: bytes, flow: flow)
         let item = WaitingWork.Item(bytes: bytes, deadline: now + Self.workPatience, run: run, refuse: refuse)
@@ -114,7 +114,8 @@ extension Kernel {
         // A share of them with each check, so that thousands are gone within seconds.
         for link in stalled.sorted(by: { $0.unsentBytes > $1.unsentBytes }).prefix(1 + stalled.count / 8) {
             let client = link.caller.address.map { "the client at \($0)" } ?? "a client"
-            let reason = "\(client) does not read \(link.unsentBytes) bytes of answers, and others need the memory"
+            let reason =
+                "\(client) has not read \(link.unsentBytes) bytes of responses, and other clients need the memory"
             refuseConnection(link, FlotillaError(.busy, reason), sendsError: false)
         }
     }

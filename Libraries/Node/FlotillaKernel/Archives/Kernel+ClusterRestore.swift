@@ -19,7 +19,7 @@ extension Kernel {
             machineConfiguration: request.machineConfiguration, initial: ClusterConfiguration(members: [member]))
         do throws(FlotillaError) {
             guard request.cluster != .none, request.uid != .none else {
-                throw FlotillaError(.invalidArgument, "a server and its cluster need identities")
+                throw FlotillaError(.invalidArgument, "a member ID and a cluster ID are required")
             }
             // The server holds the name from here on, so of two rivals at least one sees the other.
             let server = try createServer(start)
@@ -75,7 +75,8 @@ extension Kernel {
         }
         guard !server.storage.isRestoring, server.storage.unreadSnapshot == nil, server.storage.installWaiter == nil
         else {
-            return respond(.error(FlotillaError(.busy, "the machine is being made of the snapshot")), to: ticket)
+            return respond(
+                .error(FlotillaError(.busy, "the state machine is being restored from the snapshot")), to: ticket)
         }
         guard name.index.rawValue < Self.highest, server.core.isCredible(name.term) else {
             return respond(
@@ -91,16 +92,16 @@ extension Kernel {
         }
         guard let incoming = server.storage.incoming, incoming.name == name else {
             return respond(
-                .error(FlotillaError(.busy, "as many snapshots come in as the node takes at a time")), to: ticket)
+                .error(FlotillaError(.busy, "the node has reached its limit of incoming snapshots")), to: ticket)
         }
         guard !incoming.isWriting, !incoming.isWhole else {
-            return respond(.error(FlotillaError(.busy, "the part before is not written yet")), to: ticket)
+            return respond(.error(FlotillaError(.busy, "the previous snapshot chunk is not written yet")), to: ticket)
         }
         guard incoming.position == position else {
             return respond(.archive(.restored(next: incoming.position)), to: ticket)
         }
         if case .gone = content {
-            return respond(.error(FlotillaError(.invalidArgument, "a part of a snapshot without content")), to: ticket)
+            return respond(.error(FlotillaError(.invalidArgument, "the snapshot chunk is empty")), to: ticket)
         }
         server.storage.incoming?.uploader = ticket
         write(content, for: server)
@@ -126,7 +127,12 @@ extension Kernel {
             || walStatus.diskFull
         {
             return respond(
-                .error(FlotillaError(.busy, "node \(identity.name) has no room for entries now")), to: ticket)
+                .error(
+                    FlotillaError(
+                        .busy,
+                        """
+                        node \(identity.name) has no memory or write-ahead log space for more entries now
+                        """)), to: ticket)
         }
         do throws(FlotillaError) {
             let last = try append(entries, to: server)
@@ -149,7 +155,7 @@ extension Kernel {
         guard count > 0, let lastTerm = server.core.logTerms.term(at: last), term >= lastTerm,
             server.core.isCredible(term), (last + count).rawValue < Self.highest
         else {
-            throw FlotillaError(.invalidArgument, "no entries that could stand behind entry \(last)")
+            throw FlotillaError(.invalidArgument, "the request has no valid entries to follow entry \(last)")
         }
         let append = AppendEntries(
             term: max(term, server.core.term), previousIndex: last, previousTerm: lastTerm, commitIndex: last + count,
@@ -157,7 +163,7 @@ extension Kernel {
         do {
             try receive(append, entries, from: restoreSource, for: server)
         } catch {
-            throw FlotillaError(.invalidArgument, "the entries behind \(last) can't be taken: \(error)")
+            throw FlotillaError(.invalidArgument, "the entries after \(last) were rejected: \(error)")
         }
         return last + count
     }

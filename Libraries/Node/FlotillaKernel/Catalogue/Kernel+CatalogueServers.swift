@@ -66,7 +66,7 @@ extension Kernel {
     func registeredNames(after last: ClusterName?) -> ClientResponse {
         guard isFounded else { return .error(FlotillaError(.unsupported, "the fleet has no catalogue of names yet")) }
         return ledCatalogue.map { .clusters($0.page(after: last)) }
-            ?? .error(FlotillaError(.notLeader, "node \(identity.name) does not lead the catalogue of names"))
+            ?? .error(FlotillaError(.notLeader, "node \(identity.name) is not the leader of the catalogue of names"))
     }
 
     /// What overviews show of the catalogue.

@@ -49,8 +49,10 @@ extension Kernel {
         let rows = rosterBook.standing.electorate.compactMap { roster[$0] }
         let silent = rows.filter { !fleetWatch.isUp($0.id) }
         guard silent.isEmpty else {
-            return "these nodes are silent: \(list(silent)). Start them, or say which are gone (flotilla node rebuild, "
-                + "flotilla node forget)"
+            return """
+                these nodes are unreachable: \(list(silent)). Start them, or declare which have failed permanently \
+                (flotilla node rebuild, flotilla node forget)
+                """
         }
         if let row = rows.first(where: { $0.level < .healing }) {
             return "node \(row.name) lacks format level \(FormatLevel.healing)"

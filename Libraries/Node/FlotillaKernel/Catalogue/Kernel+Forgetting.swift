@@ -40,12 +40,13 @@ extension Kernel {
         }
         if let holder = holders.first {
             return refuse(
-                .refused, "\(holder.id) still exists: delete the cluster, or that server (flotilla server delete)")
+                .refused, "\(holder.id) still exists: delete the cluster, or that member (flotilla server delete)")
         }
         guard !clusters.isEmpty else { return refuse(.unknownCluster, "the catalogue has no cluster \(name)") }
         guard silent.isEmpty else {
             return refuse(
-                .refused, "these nodes are silent, and may have \(name): \(list(silent)). Wait for them, or add --force"
+                .refused,
+                "these nodes are unreachable, and may have \(name): \(list(silent)). Wait for them, or add --force"
             )
         }
         for cluster in clusters { registrar.add(.init(change: .release(cluster))) }

@@ -99,7 +99,8 @@ extension Kernel {
         case .claim(let attempt): decideClaim(attempt, registered: clusters)
         case .forget(let isForced, let ticket): forget(clusters, named: name, isForced: isForced, ticket)
         case .forgotten(let released, let ticket):
-            let error = FlotillaError(.outcomeUnknown, "the catalogue has not confirmed that \(name) is forgotten")
+            let error = FlotillaError(
+                .outcomeUnknown, "the catalogue has not confirmed that the name \(name) is released")
             respond(clusters?.contains(where: released.contains) == false ? .done : .error(error), to: ticket)
         }
     }
@@ -107,14 +108,17 @@ extension Kernel {
     func nameIsRegistered(_ name: ClusterName) -> FlotillaError {
         FlotillaError(
             .clusterExists,
-            "cluster \(name) exists, but is unreachable: no node that answers has a member. Start its nodes or restore it. "
-                + "If its data is gone for good: flotilla cluster forget \(name)")
+            """
+            cluster \(name) exists, but is unreachable: no reachable node has a member. Start its nodes or restore it. \
+            If its data is permanently lost: flotilla cluster forget \(name)
+            """)
     }
 
     /// Why no cluster is created while the catalogue does not answer.
     func doubt(about name: ClusterName) -> String {
         let cause =
-            registrar.target == nil ? "has no leader, and \(obstacleToCensus ?? "is being renewed")" : "does not answer"
-        return "nobody knows whether there is a cluster \(name) already: the catalogue of names \(cause)"
+            registrar.target == nil
+            ? "has no leader, and \(obstacleToCensus ?? "is being renewed")" : "does not respond"
+        return "can't determine whether cluster \(name) already exists: the catalogue of names \(cause)"
     }
 }

@@ -99,7 +99,7 @@ extension Kernel {
         _ uid: ServerUID, _ link: Link, _ correlation: UInt64, _ body: (HostedServer) -> Void
     ) {
         guard let server = servers[uid] else {
-            let error = FlotillaError(.unknownServer, "node \(identity.name) hosts no server \(uid)")
+            let error = FlotillaError(.unknownServer, "node \(identity.name) hosts no member \(uid)")
             return respond(.error(error), to: link, correlation: correlation)
         }
         body(server)
@@ -108,7 +108,7 @@ extension Kernel {
     /// Answers requests whose time has run out, and goes on with membership changes that wait.
     func checkWaitingRequests() {
         for server in trackedServers where !server.isDeleted {
-            let untransferred = FlotillaError(.timeout, "the transfer has not ended in time")
+            let untransferred = FlotillaError(.timeout, "the leadership transfer has not finished in time")
             respond(.error(untransferred), to: server.transferWaiters.takeExpired(at: now))
             let unsaved = FlotillaError(.timeout, "the snapshot has not become durable in time")
             respond(.error(unsaved), to: server.snapshotWaiters.takeExpired(at: now))

@@ -20,7 +20,8 @@ extension Kernel {
         }
         if let refusal = refusalOfTransfer(to: member, by: server) { return respond(.error(refusal), to: ticket) }
         guard server.transferWaiters.isEmpty else {
-            return respond(.error(FlotillaError(.transferring, "another transfer is on its way")), to: ticket)
+            return respond(
+                .error(FlotillaError(.transferring, "another leadership transfer is in progress")), to: ticket)
         }
         // A drain chooses no leader: it only wants this node to lead nothing.
         if member.uid == server.uid {
@@ -47,17 +48,22 @@ extension Kernel {
             .error(
                 FlotillaError(
                     .notUpToDate,
-                    "the target has not taken over in time, and still may; \(server.creation.id) leads for now"))
+                    """
+                    the target has not taken over in time, and still may; \(server.creation.id) is the leader for now
+                    """))
         case .notUpToDate:
-            .error(FlotillaError(.notUpToDate, "the target has not taken over in time; \(server.creation.id) leads on"))
-        case .refused(.alreadyLeader): .error(FlotillaError(.alreadyLeader, "\(server.creation.id) leads already"))
+            .error(
+                FlotillaError(
+                    .notUpToDate, "the target has not taken over in time; \(server.creation.id) remains the leader"))
+        case .refused(.alreadyLeader):
+            .error(FlotillaError(.alreadyLeader, "\(server.creation.id) is already the leader"))
         case .refused(.unknownMember):
-            .error(FlotillaError(.unknownMember, "the target is no member of \(server.creation.clusterName)"))
+            .error(FlotillaError(.unknownMember, "the target is not a member of \(server.creation.clusterName)"))
         case .refused(.nonVoter):
-            .error(FlotillaError(.nonVoter, "the target is no voter of \(server.creation.clusterName)"))
+            .error(FlotillaError(.nonVoter, "the target is not a voter of \(server.creation.clusterName)"))
         case .refused(.notLeader): .error(notLeader(server))
         case .refused(.transferInProgress):
-            .error(FlotillaError(.transferring, "another transfer is on its way"))
+            .error(FlotillaError(.transferring, "another leadership transfer is in progress"))
         }
     }
 }

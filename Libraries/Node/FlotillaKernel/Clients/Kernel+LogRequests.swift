@@ -54,8 +54,10 @@ extension Kernel {
         guard entry.term > .zero, terms.term(at: entry.index) == nil, terms.baseTerm != entry.term else { return nil }
         return FlotillaError(
             .outcomeUnknown,
-            "a snapshot stands for entry \(entry.index) of \(server.creation.clusterName): its term is not known "
-                + "any more")
+            """
+            entry \(entry.index) of \(server.creation.clusterName) was compacted into a snapshot: its term is not \
+            known any more
+            """)
     }
 
     // MARK: Reading entries

@@ -12,7 +12,7 @@ extension Kernel {
     /// - Parameter lease: in milliseconds, if the client has chosen one.
     func openSession(of server: HostedServer, home: NodeName?, lease: UInt32?, for ticket: RequestTicket) {
         if let lease, !Limits.chosenLeases.contains(lease) {
-            let reason = "a lease of \(lease) ms, \(Limits.chosenLeases) are possible"
+            let reason = "a lease of \(lease) ms is outside the range \(Limits.chosenLeases)"
             return respond(.error(FlotillaError(.invalidArgument, reason)), to: ticket)
         }
         if let refusal = refusalOfSession(by: server, on: ticket.link) {
@@ -34,7 +34,7 @@ extension Kernel {
     }
 
     private func refusalOfSession(by server: HostedServer, on link: LinkID) -> FlotillaError? {
-        guard let link = links[link] else { return FlotillaError(.unreachable, "the connection is gone") }
+        guard let link = links[link] else { return FlotillaError(.unreachable, "the connection was closed") }
         if let refusal = refusalOfClients(by: server)
             ?? refusalForRoom(by: server, on: link, count: 1, bytes: EntryHeader.byteCount)
         {
@@ -96,7 +96,9 @@ extension Kernel {
         // use of it slower.
         respondOnceConfirmed(server, to: link.id, correlation: correlation, needsMachine: true) {
             [unowned self, uid = server.uid] _ in
-            guard let server = servers[uid] else { return .error(FlotillaError(.unknownServer, "the server is gone")) }
+            guard let server = servers[uid] else {
+                return .error(FlotillaError(.unknownServer, "the member was stopped or deleted"))
+            }
             return refusalToKeep(sessions, by: server, isConfirmed: true).map(ClientResponse.error) ?? .done
         }
     }
@@ -109,7 +111,7 @@ extension Kernel {
         let cluster = server.creation.clusterName
         let table = server.machine.sessions
         if let gone = sessions.first(where: { !table.contains($0) && (isConfirmed || wouldKnow($0, server)) }) {
-            return FlotillaError(.sessionExpired, "\(cluster) knows session \(gone) no more")
+            return FlotillaError(.sessionExpired, "session \(gone) of \(cluster) has expired or was closed")
         }
         return sessions.first(where: server.sessions.ending.contains).map {
             FlotillaError(.busy, "session \($0) of \(cluster) is ending")
@@ -190,7 +192,7 @@ extension Kernel {
     /// Ends the sessions whose clients were silent for longer than the lease.
     func checkSessions(of server: HostedServer) {
         let expired = server.sessions.waiters.takeExpired(at: now)
-        respond(.error(FlotillaError(.timeout, "the session has not begun in time")), to: expired)
+        respond(.error(FlotillaError(.timeout, "the session was not opened in time")), to: expired)
         let leads = server.core.role == .leader
         guard leads || !server.sessions.links.isEmpty else { return }
         let table = server.machine.sessions

@@ -34,16 +34,16 @@ extension Kernel {
             Set(request.members.map(\.node)).count == uids.count
         else {
             throw FlotillaError(
-                .invalidArgument, "a cluster needs an identity, and members of different identities on different nodes")
+                .invalidArgument, "a cluster needs a cluster ID, and members with different IDs on different nodes")
         }
         guard let own = request.members.first(where: { $0.node == identity.name }) else {
-            throw FlotillaError(.unknownMember, "node \(identity.name) is to have no member of \(request.name)")
+            throw FlotillaError(.unknownMember, "node \(identity.name) is not in the member list of \(request.name)")
         }
         if servers[own.uid] != nil {
-            throw FlotillaError(.alreadyStarted, "server \(own.uid) runs already on node \(identity.name)")
+            throw FlotillaError(.alreadyStarted, "member \(own.uid) is already running on node \(identity.name)")
         }
         if stopped[own.uid] != nil || wasHosted(own.uid) {
-            throw FlotillaError(.notNew, "server \(own.uid) was on node \(identity.name) before")
+            throw FlotillaError(.notNew, "member \(own.uid) was on node \(identity.name) before")
         }
         var members: [Member] = []
         for member in request.members {

@@ -59,7 +59,7 @@ extension Kernel {
     /// outcome is unknown.
     func clusterEndTruncated(of server: HostedServer) {
         let error = FlotillaError(
-            .outcomeUnknown, "another leader's entry stands in the place of the one that was to end the cluster",
+            .outcomeUnknown, "a new leader has overwritten the entry that was to delete the cluster",
             leader: server.name(of: server.core.leader))
         respond(.error(error), to: server.endWaiters.takeAll())
     }
@@ -160,7 +160,8 @@ extension Kernel {
         for server in endingServers {
             _ = server.endWaiters.take { links[$0.ticket.link] == nil }
             let error = FlotillaError(
-                .timeout, "the end of cluster \(server.creation.clusterName) is not committed yet, and may still be")
+                .timeout,
+                "the deletion of cluster \(server.creation.clusterName) is not committed yet, and may still be")
             respond(server.ending == nil ? .error(error) : .done, to: server.endWaiters.takeExpired(at: now))
             if server.ending != nil { markDirty(server) }
         }

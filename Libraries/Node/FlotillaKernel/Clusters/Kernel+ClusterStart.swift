@@ -108,12 +108,13 @@ extension Kernel {
         _ request: ClientRequest.StartCluster, _ mode: ClientRequest.StartCluster.Mode
     ) throws(FlotillaError) -> PeerMessage.StartServer {
         guard request.cluster != .none, !request.nodes.isEmpty, Set(request.nodes).count == request.nodes.count else {
-            throw FlotillaError(.invalidArgument, "a cluster needs an identity and members on different nodes")
+            throw FlotillaError(.invalidArgument, "a cluster needs a cluster ID and members on different nodes")
         }
         guard request.nodes.contains(identity.name) else {
             let names = request.nodes.map(\.description).joined(separator: ", ")
             throw FlotillaError(
-                .unknownMember, "node \(identity.name) is to have no member: ask one of \(names) to start the cluster")
+                .unknownMember,
+                "node \(identity.name) is not in the member list: ask one of \(names) to start the cluster")
         }
         if let namesake = servers[request.name] ?? stopped[request.name] { throw nameIsTaken(by: namesake) }
         var nodes: [(name: NodeName, id: NodeID, address: NodeAddress)] = []
@@ -331,14 +332,16 @@ extension Kernel {
         }
         let error = FlotillaError(
             .timeout,
-            "\(start.request.name) has no leader yet, though \(start.started.count) of \(start.members.count) members "
-                + "are known to run; it is kept, and the same start may be asked for again")
+            """
+            \(start.request.name) has no leader yet, though \(start.started.count) of \(start.members.count) members \
+            are known to run; the cluster is kept, and you can repeat the request
+            """)
         for ticket in start.tickets { respond(.error(error), to: ticket) }
     }
 
     private func noMajority(for start: ClusterStart) -> FlotillaError {
         let missing = start.members.filter { !start.started.contains($0.nodeID) }.map { member in
-            "\(member.id): \(start.refusals[member.nodeID]?.message ?? "no answer")"
+            "\(member.id): \(start.refusals[member.nodeID]?.message ?? "no response")"
         }
         return FlotillaError(
             .clusterNotFormed, "no majority of \(start.request.name) started (\(missing.joined(separator: "; ")))")

@@ -40,7 +40,7 @@ extension Kernel {
         let members = server.creation.initial.members
         let left = members.count { server.nameCheck?.givenUp.contains($0.nodeID) != true }
         if 2 * left <= members.count {
-            let reason = "a majority of \(server.creation.clusterName) has given the start up"
+            let reason = "a majority of \(server.creation.clusterName) has abandoned the cluster's creation"
             giveUp(server, FlotillaError(.clusterNotFormed, reason))
         } else if starts[cluster] == nil, server.core.term == .zero {
             delete(server, isGivenUp: true)

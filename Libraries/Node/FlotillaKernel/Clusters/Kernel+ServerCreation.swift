@@ -48,15 +48,17 @@ extension Kernel {
         {
             throw FlotillaError(
                 .refused,
-                "cluster \(request.name) may have been deleted: node \(identity.name) has had to forget deletions that "
-                    + "not all nodes have heard of. If it lives, remove the member and add it again; if not, delete "
-                    + "what is left of it (flotilla server delete)")
+                """
+                cluster \(request.name) may have been deleted: node \(identity.name) has dropped records of deletions \
+                that had not reached all nodes. If the cluster still exists, remove the member and add it again; if \
+                not, delete what is left of it (flotilla server delete)
+                """)
         }
         if wasHosted(member.uid) {
             // Not `deleted`: that code says that the whole start was given up, and the other nodes would delete their
             // members too.
             throw FlotillaError(
-                .unknownServer, "server \(member.uid) was deleted on node \(identity.name), or is lost there")
+                .unknownServer, "member \(member.uid) was deleted on node \(identity.name), or is lost there")
         }
         try check(member, of: request)
         // A leaving node may have to coordinate a census.
@@ -86,7 +88,7 @@ extension Kernel {
         }
         let advice =
             server.core.leader == nil && server.isEstablished
-            ? "; if it was deleted while this node was away, delete what is left of it (flotilla server delete)" : ""
+            ? "; if it was deleted while this node was offline, delete what is left of it (flotilla server delete)" : ""
         return FlotillaError(.clusterExists, "node \(identity.name) already has a cluster named \(name)\(advice)")
     }
 
@@ -94,7 +96,7 @@ extension Kernel {
         let candidates = request.joining.map { [$0.member] } ?? request.initial.members
         guard let member = candidates.first(where: { $0.nodeID == identity.id }) else {
             throw FlotillaError(
-                .unknownMember, "cluster \(request.name) has no member with the identity of node \(identity.name)")
+                .unknownMember, "cluster \(request.name) has no member with the ID of node \(identity.name)")
         }
         return member
     }
@@ -107,7 +109,7 @@ extension Kernel {
             : request.initial.member(member.uid) == nil
         guard member.uid != .none, hosted(member.uid) == nil, isNamedRight, isOnlyOne else {
             throw FlotillaError(
-                .invalidArgument, "the configuration names node \(identity.name) in a way that can't be")
+                .invalidArgument, "the cluster configuration has an invalid member for node \(identity.name)")
         }
     }
 

@@ -44,14 +44,16 @@ extension Kernel {
     func unreadable(_ command: ByteBuffer, because reason: WireError?, by server: HostedServer) -> FlotillaError {
         let highest = highestVersion(of: server)
         guard server.machine.canRead(command, at: highest) else {
-            let text = "the machine of \(server.creation.id) can't read this command"
+            let text = "the state machine of \(server.creation.id) can't read this command"
             return FlotillaError(.malformed, reason.map { "\(text): \($0.message)" } ?? text)
         }
         return FlotillaError(
             .unsupported,
-            "\(server.creation.clusterName) runs an earlier version of the machine '\(server.creation.machine)', which does "
-                + "not know this command: it runs version \(highest) once the nodes of all its members have that, and the "
-                + "upgrade is finished")
+            """
+            \(server.creation.clusterName) runs an earlier version of the state machine '\(server.creation.machine)', \
+            which does not know this command: it runs version \(highest) once the nodes of all its members have that \
+            version, and the upgrade is finished
+            """)
     }
 
     /// The errors for those items of a `commands` frame that the machine traps on, or that need room which is not there. The

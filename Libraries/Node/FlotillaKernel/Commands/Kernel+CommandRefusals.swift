@@ -20,7 +20,8 @@ extension Kernel {
                 .transferring, "leadership is being handed over", leader: server.name(of: target))
         }
         if server.core.isRetiring {
-            return FlotillaError(.transferring, "\(server.creation.id) has no vote any more and is handing over")
+            return FlotillaError(
+                .transferring, "\(server.creation.id) is no longer a voter and is transferring leadership")
         }
         return server.core.endIndex == nil ? nil : beingDeleted(server)
     }
@@ -40,7 +41,7 @@ extension Kernel {
     /// The error for commands that a new leader can't check yet. Clients send them again.
     func versionIsUnknown(_ server: HostedServer) -> FlotillaError {
         FlotillaError(
-            .busy, "\(server.creation.id) has just begun to lead, and can't say yet which version its machine runs")
+            .busy, "\(server.creation.id) has just become leader, and does not know its state machine version yet")
     }
 
     /// Why a leader whose machine has failed takes no commands; `nil` if the machine works.
@@ -48,7 +49,7 @@ extension Kernel {
         guard let failure = server.failure else { return nil }
         let error = halted(server, failure)
         guard mayBeServedByOthers(server) else { return error }
-        return FlotillaError(.transferring, "\(error.message); another member is to lead")
+        return FlotillaError(.transferring, "\(error.message); another member will become leader")
     }
 
     /// Whether another member may serve in place of a leader whose machine has failed: the cause is on this node, and
@@ -80,11 +81,12 @@ extension Kernel {
     func notLeader(_ server: HostedServer) -> FlotillaError {
         let leader = server.name(of: server.core.leader)
         return FlotillaError(
-            .notLeader, "\(server.creation.id) does not lead\(leader.map { "; \($0) does" } ?? "")", leader: leader)
+            .notLeader, "\(server.creation.id) is not the leader\(leader.map { "; the leader is \($0)" } ?? "")",
+            leader: leader)
     }
 
     func halted(_ server: HostedServer, _ failure: MachineFailure) -> FlotillaError {
-        FlotillaError(.halted, "the machine of \(server.creation.id) has failed \(failure)")
+        FlotillaError(.halted, "the state machine of \(server.creation.id) has failed \(failure)")
     }
 
     /// Rejects all commands of a frame before anything is looked at.

@@ -107,9 +107,11 @@ extension Kernel {
     func error(for refusal: Replies.Refusal, by server: HostedServer) -> FlotillaError {
         switch refusal {
         case .unreadable:
-            FlotillaError(.malformed, "the machine of \(server.creation.id) can't read this command")
+            FlotillaError(.malformed, "the state machine of \(server.creation.id) can't read this command")
         case .unknownSession:
-            FlotillaError(.sessionExpired, "\(server.creation.clusterName) knows the session of this command no more")
+            FlotillaError(
+                .sessionExpired,
+                "the session of this command has expired or was closed in \(server.creation.clusterName)")
         case .replyGone:
             FlotillaError(.replyGone, "the command was applied before, and its reply is not known any more")
         }

@@ -20,7 +20,7 @@ extension Kernel {
         }
         let items = head.rest
         guard let server = server(uid, for: link) else {
-            let error = FlotillaError(.unknownServer, "node \(identity.name) hosts no server \(uid)")
+            let error = FlotillaError(.unknownServer, "node \(identity.name) hosts no member \(uid)")
             return try refuse(items, count: count, server: uid, error, on: link)
         }
         if let refusal = refusalOfCommands(by: server)
@@ -153,7 +153,8 @@ extension Kernel {
         }
         reject(skipped, server: server.uid, error(for: .unknownSession, by: server), on: link)
         if !doubtful.isEmpty {
-            let reason = "\(server.creation.id) has never heard of the session of this command; another member may lead"
+            let reason =
+                "\(server.creation.id) does not know the session of this command; another member may be the leader"
             reject(doubtful, server: server.uid, FlotillaError(.outcomeUnknown, reason), on: link)
         }
         guard !appended.isEmpty else { return }
@@ -183,7 +184,8 @@ extension Kernel {
             Self.isAppendOfSession(UnsafeRawBufferPointer(rebasing: bytes[start..<start + length]))
         {
             // Its client wants an answer as soon as it is appended. That would be wrong if the session has ended.
-            let reason = "\(server.creation.id) has just begun to lead, and can't say yet which sessions have ended"
+            let reason =
+                "\(server.creation.id) has just become leader, and does not know yet which sessions have expired"
             error = FlotillaError(.busy, reason)
         } else if let refusal = intake.refusals?[position] {
             error = refusal

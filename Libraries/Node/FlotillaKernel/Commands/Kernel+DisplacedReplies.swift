@@ -42,9 +42,11 @@ extension Kernel {
             let error =
                 term == nil || term == displaced.term
                 ? FlotillaError(
-                    .outcomeUnknown, "the command was displaced and may have come back: its outcome is not known")
+                    .outcomeUnknown,
+                    "the command was overwritten on this member, but may be committed: its outcome is not known")
                 : FlotillaError(
-                    .overwritten, "another leader's entry is committed at this command's place; it is never applied",
+                    .overwritten,
+                    "another leader's entry was committed at this command's index; the command is never applied",
                     leader: server.name(of: server.core.leader))
             reject([displaced.waiter], by: server, error)
         }

@@ -11,7 +11,7 @@ extension Kernel {
         to index: LogIndex, _ waiter: PendingReplies.Waiter, isOfSession: Bool, of server: HostedServer
     ) {
         guard server.core.role == .leader else {
-            let reason = "the machine replies later, and \(server.creation.id) does not lead any more"
+            let reason = "the state machine deferred its reply, and \(server.creation.id) is no longer the leader"
             return reject([waiter], by: server, FlotillaError(.outcomeUnknown, reason))
         }
         var waiter = waiter
@@ -60,7 +60,7 @@ extension Kernel {
         guard !server.lateReplies.isEmpty else { return }
         let abandoned = server.lateReplies.takeAbandoned(by: server.machine.sessions)
         guard !abandoned.isEmpty else { return }
-        let reason = "the session of the command has ended before the machine has replied"
+        let reason = "the command's session expired or was closed before the state machine replied"
         reject(abandoned, by: server, FlotillaError(.outcomeUnknown, reason))
     }
 

@@ -42,7 +42,7 @@ struct ReceivedEntries: ~Copyable {
                 do {
                     header = try EntryHeader.verify(UnsafeRawBufferPointer(rebasing: bytes[position...]))
                 } catch {
-                    return WireError(.checksum, "entry \(index) is damaged: \(error)")
+                    return WireError(.checksum, "entry \(index) is corrupted: \(error)")
                 }
                 guard header.index == index else {
                     return WireError(.malformed, "entry \(header.index) stands where \(index) was announced")

@@ -38,7 +38,10 @@ extension Kernel {
     func refusal(ofCandidate node: Hello.Node) -> FlotillaError {
         FlotillaError(
             .refused,
-            "node \(node.name) at \(node.address) is kept out, because another data directory is up under its name: stop it"
+            """
+            node \(node.name) at \(node.address) is kept out, because a node with another data directory is running \
+            under its name: stop it
+            """
         )
     }
 

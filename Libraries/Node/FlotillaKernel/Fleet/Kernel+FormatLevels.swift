@@ -75,7 +75,7 @@ extension Kernel {
     func refusal(ofLevel level: FormatLevel, on node: NodeID, named name: NodeName) -> FlotillaError? {
         guard level > roster[node]?.level ?? .original else { return nil }
         guard fleetLevel < level || roster[node]?.zone == nil else {
-            return FlotillaError(.unreachable, "node \(name) has not taken on format level \(level) yet")
+            return FlotillaError(.unreachable, "node \(name) has not switched to format level \(level) yet")
         }
         return FlotillaError(
             .clusterChangeNotPermitted,

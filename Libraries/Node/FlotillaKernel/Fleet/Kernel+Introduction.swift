@@ -73,8 +73,10 @@ extension Kernel {
         guard mark(of: node.id) == .forgotten else { return nil }
         return FlotillaError(
             .refused,
-            "the fleet has forgotten the node that this data directory belongs to (flotilla node forget): start "
-                + "\(node.name) with an empty one")
+            """
+            the node of this data directory was removed from the fleet (flotilla node forget): start \(node.name) with \
+            an empty data directory
+            """)
     }
 
     /// Whether the node has just started, and is still trying to reach others. One of them may know that it is forgotten,

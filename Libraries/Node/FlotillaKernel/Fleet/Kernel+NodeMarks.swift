@@ -33,16 +33,16 @@ extension Kernel {
             return FlotillaError(.refused, "node \(row.name) is not leaving: its decommission was cancelled")
         }
         let count = servers.runningCount + stopped.servers.count + lost.values.count { !$0.isCatalogue }
-        guard count == 0 else { return FlotillaError(.refused, "node \(row.name) still has servers: \(count)") }
+        guard count == 0 else { return FlotillaError(.refused, "node \(row.name) still has members: \(count)") }
         if let server = catalogueServer, !server.core.isRemoved, server.core.configuration.isVoter(server.uid),
             knownLeader(of: server) != nil,
             peers.contains(where: { $0.isUp && $0.heals && self.mark(of: $0.id) == .active })
         {
-            return FlotillaError(.busy, "node \(row.name) is still handing on its copy of the catalogue of names")
+            return FlotillaError(.busy, "node \(row.name) is still transferring its copy of the catalogue of names")
         }
         // A power failure would bring back a server whose deletion is not on disk.
         guard disk.settled < disk.submitted || !output.records.isEmpty else { return nil }
-        return FlotillaError(.busy, "node \(row.name) is still writing that its servers are deleted")
+        return FlotillaError(.busy, "node \(row.name) is still recording that its members are deleted")
     }
 
     /// Why a node may get no new member; `nil` if it may.
@@ -65,8 +65,10 @@ extension Kernel {
     var refusalWhenForgotten: FlotillaError {
         FlotillaError(
             .refused,
-            "the fleet has forgotten node \(identity.name) (flotilla node forget), so it serves nothing: start it with an "
-                + "empty data directory")
+            """
+            node \(identity.name) was removed from the fleet (flotilla node forget), so it serves no requests: start \
+            it with an empty data directory
+            """)
     }
 
     /// Called when this node learns that it is forgotten. Its members may have been left behind, and could elect leaders

@@ -162,7 +162,11 @@ extension Kernel {
         if case .failure(let error) = result {
             guard error.cause?.isOutOfSpace == true else { return endNode(because: error) }
             rosterBook.isOutOfSpace = true
-            let reason = "node \(identity.name) has told the other nodes, but has no room to store it: \(error.message)"
+            let reason =
+                """
+                node \(identity.name) has told the other nodes, but has no disk space to store the change: \
+                \(error.message)
+                """
             respond(.error(FlotillaError(.outcomeUnknown, reason)), to: rosterBook.waiters.takeAll())
         }
         answerRosterWaiters()

@@ -136,7 +136,8 @@ extension Kernel {
             try checkPermission(server)
             guard server.core.formatLevel >= .healing else {
                 let name = server.creation.clusterName
-                throw FlotillaError(.unsupported, "\(name) records no size before the upgrade of its nodes is finished")
+                throw FlotillaError(
+                    .unsupported, "the size of \(name) can't be set before the upgrade of its nodes is finished")
             }
             let index = try change(nil, by: server) { $0.intent = intent }
             let changed = MemberChanged(

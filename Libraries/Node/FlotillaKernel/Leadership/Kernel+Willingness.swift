@@ -28,7 +28,7 @@ extension Kernel {
             return FlotillaError(
                 .refused, "node \(node) is drained, and gets no leaders: flotilla node undrain \(node)")
         case .lastResort where willingness == .willing:
-            return FlotillaError(.refused, "node \(node) leads only where no other can (its setting 'lead')")
+            return FlotillaError(.refused, "node \(node) hosts a leader only if no other node can (its setting 'lead')")
         case .lastResort, .willing: return nil
         }
     }

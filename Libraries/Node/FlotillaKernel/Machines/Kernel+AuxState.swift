@@ -38,7 +38,7 @@ extension Kernel {
         do throws(WireError) {
             reply = try server.machine.tellAux(.call(command), at: auxContext(of: server), effects: &effects)
         } catch {
-            let reason = "the machine of \(server.creation.id) can't read this command"
+            let reason = "the state machine of \(server.creation.id) can't read this command"
             return respond(.error(FlotillaError(.malformed, reason)), to: ticket)
         }
         issueFromAux(effects, of: server)
@@ -46,7 +46,7 @@ extension Kernel {
         if let pending = effects.replyFromLog {
             return start(WaitingEntryRead(reader: .aux(ticket), pending: pending), of: server)
         }
-        let reason = "the machine of \(server.creation.id) answers no such command"
+        let reason = "the state machine of \(server.creation.id) does not handle this command"
         respond(.error(FlotillaError(.unsupported, reason)), to: ticket)
     }
 

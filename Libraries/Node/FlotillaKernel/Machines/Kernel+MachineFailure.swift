@@ -35,6 +35,6 @@ extension Kernel {
         guard server.isFailureLocal else { return halted(server, failure) }
         return FlotillaError(
             .outcomeUnknown,
-            "the machine of \(server.creation.id) has failed \(failure); other members may apply the command")
+            "the state machine of \(server.creation.id) has failed \(failure); other members may apply the command")
     }
 }

@@ -82,7 +82,10 @@ extension Kernel {
     func trapped(_ server: HostedServer, on what: String) -> FlotillaError {
         FlotillaError(
             .malformed,
-            "the machine of \(server.creation.id) traps on this \(what); the log of node \(identity.name) says why"
+            """
+            the state machine of \(server.creation.id) traps on this \(what); the log output of node \(identity.name) \
+            says why
+            """
         )
     }
 }

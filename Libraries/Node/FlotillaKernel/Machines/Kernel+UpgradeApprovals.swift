@@ -91,7 +91,7 @@ extension Kernel {
             approvals.saveEnded(false)
             guard error.cause?.isOutOfSpace == true else { return endNode(because: error) }
             answer = .error(
-                FlotillaError(.busy, "node \(identity.name) has no room to note what is approved: \(error.message)"))
+                FlotillaError(.busy, "node \(identity.name) has no disk space to store the approval: \(error.message)"))
         }
         respond(answer, to: approvals.waiters.takeAll())
     }

@@ -36,14 +36,15 @@ extension Kernel {
         }
         switch server.core.logTerms.term(at: change.index) {
         case change.term where waiter.isForVote:
-            return .error(FlotillaError(.overwritten, "the member was removed before it had its vote"))
+            return .error(FlotillaError(.overwritten, "the member was removed before it became a voter"))
         case change.term: return .memberChanged(change)
         case nil:
             return .error(
-                FlotillaError(.outcomeUnknown, "a snapshot covers the change at \(change.index) of the members"))
+                FlotillaError(
+                    .outcomeUnknown, "the membership change at index \(change.index) was compacted into a snapshot"))
         default:
             return .error(
-                FlotillaError(.overwritten, "another leader's entry took the place of the change of the members"))
+                FlotillaError(.overwritten, "another leader's entry has overwritten the membership change"))
         }
     }
 
@@ -67,7 +68,7 @@ extension Kernel {
         let rest = isUndone ? "it is removed again" : "it has no vote, and can be removed"
         // A client would take the node's reason for the leader's, and ask again.
         let code = [.unknownServer, .busy, .unreachable].contains(refusal.code) ? .refused : refusal.code
-        return .error(FlotillaError(code, "\(member.id) is refused by its node, \(rest): \(refusal.message)"))
+        return .error(FlotillaError(code, "\(member.id) was rejected by its node, \(rest): \(refusal.message)"))
     }
 
     /// A member's node refuses to host it.
@@ -84,7 +85,7 @@ extension Kernel {
             let index = waiter.change.index
             let state =
                 index <= server.core.commitIndex
-                ? "is committed, and the member has no vote yet: it gets it once it has the log"
+                ? "is committed, and the member becomes a voter once it has caught up"
                 : "is in the log and was not committed in time"
             respond(.error(FlotillaError(.outcomeUnknown, "the change at \(index) \(state)")), to: ticket)
         }

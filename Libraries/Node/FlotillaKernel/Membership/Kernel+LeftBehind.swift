@@ -160,7 +160,8 @@ extension Kernel {
     }
 
     private func quarantine(_ server: HostedServer, leftBehindBy node: NodeName) {
-        let error = FlotillaError(.halted, "\(server.creation.id) was left behind by the member on \(node)")
+        let error = FlotillaError(
+            .halted, "\(server.creation.id) was excluded when the member on \(node) recovered from quorum loss")
         // Nothing is flushed during a transfer.
         endTransfer(of: server, error)
         startFlush(of: server, through: server.core.lastIndex)

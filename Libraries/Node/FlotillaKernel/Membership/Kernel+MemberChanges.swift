@@ -69,7 +69,7 @@ extension Kernel {
         var asked = asked
         guard now < asked.ticket.deadline else {
             respond(
-                .error(FlotillaError(.timeout, "the members were not changed: there was no time left")),
+                .error(FlotillaError(.timeout, "the members were not changed: the request timed out")),
                 to: asked.ticket)
             return nil
         }

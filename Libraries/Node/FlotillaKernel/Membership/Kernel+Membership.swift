@@ -96,8 +96,10 @@ extension Kernel {
         else { return }
         throw FlotillaError(
             .clusterChangeNotPermitted,
-            "\(leader.creation.clusterName) runs version \(leader.machineVersion) of the machine \(machine), and node \(node) "
-                + "has only version \(highest): upgrade that node first")
+            """
+            \(leader.creation.clusterName) runs version \(leader.machineVersion) of the state machine \(machine), and \
+            node \(node) has only version \(highest): upgrade that node first
+            """)
     }
 
     /// Removes a member. Only the leader's node can do that. A leader that is removed hands over its leadership once
@@ -142,8 +144,10 @@ extension Kernel {
         let names = silent.map(\.id.description).joined(separator: ", ")
         return FlotillaError(
             .clusterChangeNotPermitted,
-            "without the vote of \(member.id) no majority of \(leader.creation.clusterName) would be up: \(names) "
-                + "can't be reached, or writes nothing, and must be well or removed first")
+            """
+            without the vote of \(member.id) no majority of \(leader.creation.clusterName) would be up: \(names) can't \
+            be reached, or can't write to disk, and must recover or be removed first
+            """)
     }
 
     /// Why a client must force a shrink to this server. The client may reach fewer nodes than the server does.
@@ -172,7 +176,7 @@ extension Kernel {
                 "\(server.creation.id) has only a part of a restored state: delete it, and restore the cluster again")
         }
         guard server.storage.incoming == nil, !hasUncancellableJob(server) else {
-            throw FlotillaError(.busy, "\(server.creation.id) is being brought up by a snapshot of another member")
+            throw FlotillaError(.busy, "\(server.creation.id) is installing a snapshot from another member")
         }
         let known = server.core.configuration.member(server.uid)
         let member = Member(
@@ -200,7 +204,7 @@ extension Kernel {
             throw FlotillaError(.unknownServer, "\(server.creation.id) is stopped: start it first")
         }
         guard !lost.values.contains(where: { $0.creation?.clusterName == cluster }) else {
-            throw FlotillaError(.halted, "the server of \(cluster) on node \(identity.name) is lost")
+            throw FlotillaError(.halted, "the member of \(cluster) on node \(identity.name) is in the lost state")
         }
         throw FlotillaError(.unknownCluster, "node \(identity.name) has no member of cluster \(cluster)")
     }

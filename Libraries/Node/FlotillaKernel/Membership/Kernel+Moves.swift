@@ -43,7 +43,7 @@ extension Kernel {
             throw FlotillaError(.alreadyMember, "\(name) has a member on node \(node) already")
         }
         guard members.formatLevel >= .moves else {
-            throw FlotillaError(.unsupported, "\(name) has a format level that records no moves")
+            throw FlotillaError(.unsupported, "the format level of \(name) does not support moves; finish the upgrade")
         }
         if let other = members.move.flatMap({ members.member($0.old) }) {
             throw FlotillaError(.clusterChangeNotPermitted, "\(other.id) is being moved; try again")

@@ -155,9 +155,9 @@ extension Kernel {
         let command = "(flotilla server delete \(holder.id))"
         let advice =
             if holder.state == .lost {
-                "; it is lost: restore the cluster, or delete it \(command)"
+                "; its member is in the lost state: restore the cluster, or delete the member \(command)"
             } else if holder.isEstablished, holder.leader == nil {
-                "; if it was deleted while that node was away, delete what is left of it \(command)"
+                "; if it was deleted while that node was offline, delete what is left of it \(command)"
             } else {
                 ""
             }

@@ -16,12 +16,13 @@ extension Kernel {
         let known = peers.filter { $0.name == name && $0.id?.isStandIn == false }
         let gone = known.filter { !$0.isUp }.compactMap(\.id)
         if known.isEmpty, name != identity.name, wasMet(name) {
-            return .error(FlotillaError(.invalidArgument, "node \(name) is forgotten already"))
+            return .error(FlotillaError(.invalidArgument, "node \(name) was already removed from the fleet"))
         }
         guard gone.isEmpty else { return .identities(gone) }
         let isUp = name == identity.name || !known.isEmpty
         let reason =
-            isUp ? "node \(name) is up: stop it for good first" : "node \(identity.name) has never met a node \(name)"
+            isUp
+            ? "node \(name) is up: stop it permanently first" : "node \(identity.name) has never met a node \(name)"
         return .error(FlotillaError(.invalidArgument, reason))
     }
 
@@ -41,7 +42,7 @@ extension Kernel {
     private func refusalToForget(_ name: NodeName, _ nodes: [NodeID]) -> FlotillaError? {
         if nodes.contains(where: { $0 == identity.id || peersByID[$0]?.isUp == true }) {
             return FlotillaError(
-                .refused, "node \(name) is up, as node \(identity.name) sees it: stop it for good first")
+                .refused, "node \(name) is up, as node \(identity.name) sees it: stop it permanently first")
         }
         let hosted = servers.filter { ($0.isStopped || !$0.core.isRemoved) && !$0.isCatalogue }
         // A server that has not joined its cluster knows only the first members.

@@ -77,7 +77,7 @@ extension Kernel {
         }
         guard node.name == known.name else {
             return FlotillaError(
-                .refused, "node \(node.name) has the identity \(node.id), which belongs to node \(known.name)")
+                .refused, "node \(node.name) has the ID \(node.id), which belongs to node \(known.name)")
         }
         if node.incarnation < known.incarnation {
             return FlotillaError(
@@ -93,7 +93,9 @@ extension Kernel {
         }
         return FlotillaError(
             .refused,
-            "node \(node.name) has forgotten what it promised, since its data directory is an old copy: \(sign)")
+            """
+            node \(node.name) has lost data that it had acknowledged, since its data directory is an old copy: \(sign)
+            """)
     }
 
     /// Both sides have sent a hello and accept each other. Uses the connection, or closes it if another one is in use.

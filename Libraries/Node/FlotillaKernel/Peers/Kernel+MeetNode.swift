@@ -22,7 +22,8 @@ extension Kernel {
         }
         // Before the node is added: one that no request waits for would be dialled for ever.
         guard meetNodeWaiters.count < Self.waitersMax else {
-            return respond(.error(FlotillaError(.busy, "too many nodes are waited for")), to: ticket)
+            return respond(
+                .error(FlotillaError(.busy, "too many requests are waiting for nodes to connect")), to: ticket)
         }
         let known = peers.first { $0.name == name && $0.isUp } ?? peers.first { $0.name == name }
         let peer = known ?? findOrAddPeer(named: name, at: address)

@@ -101,10 +101,10 @@ extension Kernel {
 
     func refusalOfQuery(by server: HostedServer, because reason: WireError?) -> FlotillaError {
         guard let reason else { return trapped(server, on: "query") }
-        let machine = "the machine of \(server.creation.id)"
+        let machine = "the state machine of \(server.creation.id)"
         let text = String(decoding: reason.message.utf8.prefix(512), as: UTF8.self)
         return reason.code == .thrown
-            ? FlotillaError(.refused, "\(machine) refuses this query: \(text)")
+            ? FlotillaError(.refused, "\(machine) rejects this query: \(text)")
             : FlotillaError(.malformed, "\(machine) can't read this query: \(text)")
     }
 
@@ -164,7 +164,7 @@ extension Kernel {
         }
         answerRoom.chargeOutput(on: link, to: server.flow)
         guard let excess else { return }
-        let reason = "the answer has \(excess) bytes, the limit is \(Self.answerBytesMax)"
+        let reason = "the result has \(excess) bytes, the limit is \(Self.answerBytesMax)"
         reject([correlation], server: server.uid, FlotillaError(.tooLarge, reason), on: link)
     }
 }

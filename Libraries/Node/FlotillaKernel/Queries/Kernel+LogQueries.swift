@@ -58,7 +58,7 @@ extension Kernel {
         guard let link = links[query.link] else { return }
         markDirty(link)
         guard query.attempts < Self.attemptsMax else {
-            let error = FlotillaError(.busy, "what the query needs changes faster than it is read")
+            let error = FlotillaError(.busy, "the entries that the query needs change faster than they can be read")
             return reject([query.correlation], server: server.uid, error, on: link)
         }
         // A snapshot may have been installed since the last time, and its state may not be readable yet.
@@ -83,7 +83,7 @@ extension Kernel {
         switch read.reader {
         case .query(let query):
             guard let link = links[query.link] else { return }
-            let refusal = FlotillaError(code, "the query can't be answered: \(reason)")
+            let refusal = FlotillaError(code, "the query failed: \(reason)")
             reject([query.correlation], server: server.uid, refusal, on: link)
         case .request(let ticket):
             respond(.error(FlotillaError(code, "the entry can't be read: \(reason)")), to: ticket)

@@ -23,7 +23,7 @@ extension Kernel {
             link: link.id, body: body, deadline: now + configuration.readPatience, isForLeader: consistency == .leader)
         guard let server = server(uid, for: link) else {
             return refuse(
-                ticket, server: uid, FlotillaError(.unknownServer, "node \(identity.name) hosts no server \(uid)"))
+                ticket, server: uid, FlotillaError(.unknownServer, "node \(identity.name) hosts no member \(uid)"))
         }
         server.counters.queries += count
         guard waits else { return serve(ticket, consistency, count, by: server) }
@@ -42,14 +42,14 @@ extension Kernel {
             var ticket = ticket
             ticket.isWatch = true
             guard server.reads.hasRoom(for: ticket) else {
-                return refuse(ticket, of: server, FlotillaError(.busy, "too many queries wait"))
+                return refuse(ticket, of: server, FlotillaError(.busy, "too many queries are waiting"))
             }
             server.reads.wait(ticket, until: entry.index)
             trackTimeouts(of: server)
         case .consistent:
             if let refusal = refusalToWait(ticket, for: server) { return refuse(ticket, of: server, refusal) }
             guard server.reads.hasRoom(for: ticket) else {
-                return refuse(ticket, of: server, FlotillaError(.busy, "too many consistent queries wait"))
+                return refuse(ticket, of: server, FlotillaError(.busy, "too many consistent queries are waiting"))
             }
             server.counters.consistentQueries += count
             step(server, .read(token: server.reads.add(ticket)))
@@ -128,7 +128,7 @@ extension Kernel {
 
     /// With this code a client asks another server.
     private func removed(_ server: HostedServer) -> FlotillaError {
-        FlotillaError(.notLeader, "\(server.creation.id) was removed from its cluster and hears of no further entries")
+        FlotillaError(.notLeader, "\(server.creation.id) was removed from its cluster and receives no further entries")
     }
 
     /// Refuses queries that have waited too long. A client that still wants an answer asks again.
@@ -139,7 +139,7 @@ extension Kernel {
                 let reason =
                     ticket.after.map { "\(server.creation.id) has not applied entry \($0.index) in time" }
                     ?? (ticket.isConfirmed
-                        ? "\(server.creation.id) has not applied in time what the query must see"
+                        ? "\(server.creation.id) has not caught up in time for the query"
                         : "no majority has confirmed the leader in time")
                 refuse(ticket, of: server, FlotillaError(.timeout, reason))
             }

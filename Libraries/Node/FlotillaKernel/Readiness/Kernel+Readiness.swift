@@ -58,10 +58,13 @@ extension Kernel {
         // Clusters without a majority report no duties. An empty node must not take that for having none.
         guard hasMembers || !isFounded || registrar.target != nil else {
             return readiness.block(
-                "it has no vote, and the catalogue of names has no leader: start, rebuild or forget the silent nodes")
+                """
+                it has no vote, and the catalogue of names has no leader: start, rebuild or forget the unreachable \
+                nodes
+                """)
         }
         let troubles = duties.compactMap { duty -> String? in
-            guard let uid = duty.member else { return "\(duty.cluster) is still to grow onto this node" }
+            guard let uid = duty.member else { return "\(duty.cluster) has yet to add a member on this node" }
             guard let server = hosted(uid) else { return "its member of \(duty.cluster) is missing" }
             return server.core.isRemoved ? nil : trouble(of: server)
         }
@@ -78,9 +81,12 @@ extension Kernel {
                 && roster.nodes.contains { $0.name == identity.name && $0.isUsed && $0.mark.mayHaveServers }
         guard isCurrent(ownRow), !isAfterOtherDisk else {
             return
-                "the fleet counts on another disk of this node. Mount that, or run: flotilla node rebuild \(identity.name)"
+                """
+                the fleet expects another data directory for this node. Mount that directory, or run: flotilla node \
+                rebuild \(identity.name)
+                """
         }
-        if ownRow.level < fleetLevel { return "it is taking on format level \(fleetLevel)" }
+        if ownRow.level < fleetLevel { return "it is switching to format level \(fleetLevel)" }
         let expected = Set(configuredPeers).filter {
             !wasMet($0) || roster.currentDisk(of: $0)?.mark.mayHaveServers == true
         }

@@ -27,7 +27,7 @@ struct Readiness {
     private static let pausePerDuty = Duration.milliseconds(1)
 
     /// What is missing; `nil` once the node is ready.
-    private(set) var obstacle: String? = "the other nodes have not answered yet"
+    private(set) var obstacle: String? = "the other nodes have not responded yet"
     private(set) var roundNumber: UInt64 = 0
     private var round: Round?
     private var nextRound = Instant(nanoseconds: 0)

@@ -82,7 +82,10 @@ extension Kernel {
         }
         return FlotillaError(
             .busy,
-            "no majority of \(server.creation.clusterName) has room: there is none on \(full.joined(separator: ", "))")
+            """
+            no majority of \(server.creation.clusterName) can store more entries: memory or write-ahead log space is \
+            used up on \(full.joined(separator: ", "))
+            """)
     }
 
     /// Whether a leader refuses even short commands, such as those that renew leases.

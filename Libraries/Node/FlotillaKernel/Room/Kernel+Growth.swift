@@ -54,7 +54,7 @@ extension Kernel {
         let isFinal =
             link.features & Hello.noRoomFeature != 0 && server.appliedTerm == server.core.term
             && !room.gate.expectsRoom(for: bytes, data: room.states.dataBytes)
-        return FlotillaError(isFinal ? .noRoom : .busy, "\(final); delete data, or add room")
+        return FlotillaError(isFinal ? .noRoom : .busy, "\(final); delete data, or add capacity")
     }
 
     /// The ledger of a node without a limit may be a second behind.

@@ -62,7 +62,7 @@ extension Kernel {
                 if let creation = lost[change.server]?.creation { deleteLostServer(creation) }
                 respondOnceDurable(to: change.ticket)
             } else {
-                respond(.error(FlotillaError(.unknownServer, "the server is gone")), to: change.ticket)
+                respond(.error(FlotillaError(.unknownServer, "the member was stopped or deleted")), to: change.ticket)
             }
         }
     }
@@ -70,7 +70,8 @@ extension Kernel {
     /// Answers the requests whose change is on disk, and those whose time is over.
     func checkDurableChanges() {
         respond(.done, to: durableWaiters.takeFirst { $0 <= disk.settled })
-        let error = FlotillaError(.outcomeUnknown, "it is done, and not on disk yet: a power failure would undo it")
+        let error = FlotillaError(
+            .outcomeUnknown, "the change was made, but is not on disk yet: a power failure would undo it")
         respond(.error(error), to: durableWaiters.takeExpired(at: now))
         respond(.error(error), to: approvals.waiters.takeExpired(at: now))
         for (ticket, awaited) in rosterBook.waiters.takeExpired(at: now) {

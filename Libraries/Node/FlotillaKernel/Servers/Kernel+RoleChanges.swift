@@ -18,7 +18,7 @@ extension Kernel {
         if server.monitors.leads != (role == .leader) {
             if server.monitors.leads { releaseSessions(of: server) }
             server.monitors.reset(leads: role == .leader)
-            let reason = "\(server.creation.id) leads no more, and the machine had not replied yet"
+            let reason = "\(server.creation.id) lost leadership before the state machine replied"
             rejectLateReplies(of: server, FlotillaError(.outcomeUnknown, reason))
             server.sessions.beginTerm()
             server.commitClock.reset()

@@ -35,7 +35,7 @@ extension Kernel {
             throw FlotillaError(.busy, "\(server.creation.id) is being started")
         }
         guard !hasUncancellableJob(server) else {
-            throw FlotillaError(.busy, "\(server.creation.id) is writing what other members have sent")
+            throw FlotillaError(.busy, "\(server.creation.id) is writing data received from other members")
         }
         releaseLeftBehind(by: server)
         if !server.core.isRemoved, server.core.hasBeenMember {
@@ -121,13 +121,13 @@ extension Kernel {
         respond(.error(error), to: server.transferWaiters.takeAll())
         respond(.error(error), to: server.sessions.waiters.takeAll())
         for change in server.waitingChanges { respond(.error(error), to: change.ticket) }
-        let lost = "the member of \(server.creation.clusterName) that took the change in was removed or stopped"
+        let lost = "the member of \(server.creation.clusterName) that accepted the change was removed or stopped"
         respond(.error(FlotillaError(.outcomeUnknown, lost)), to: server.changeWaiters.takeAll())
         for ticket in server.reads.takeLate(Instant(nanoseconds: .max)) { refuse(ticket, of: server, error) }
         // The other members may have committed the commands that this one had in its log.
         let unknown = FlotillaError(
             .outcomeUnknown,
-            "the member of \(server.creation.clusterName) that took the command in was removed or stopped")
+            "the member of \(server.creation.clusterName) that accepted the command was removed or stopped")
         reject(server.pending.takeAll(from: .zero), by: server, unknown)
         rejectLateReplies(of: server, unknown)
         reject(server.displaced.takeAll().map(\.waiter), by: server, unknown)

@@ -35,7 +35,7 @@ extension Kernel {
 
     func refusal(ofOtherServerThan uid: ServerUID, named name: ClusterName) -> FlotillaError? {
         guard servers(named: name).first?.uid != uid else { return nil }
-        return FlotillaError(.unknownServer, "node \(identity.name) has no server \(uid) of cluster \(name)")
+        return FlotillaError(.unknownServer, "node \(identity.name) has no member \(uid) of cluster \(name)")
     }
 
     /// Stops the server that this node has of a cluster. It takes part in nothing until it or its node is started
@@ -68,7 +68,7 @@ extension Kernel {
     }
 
     private func unknown(_ name: ClusterName) -> FlotillaError {
-        FlotillaError(.unknownServer, "node \(identity.name) has no server of cluster \(name)")
+        FlotillaError(.unknownServer, "node \(identity.name) has no member of cluster \(name)")
     }
 
     /// Answers a request to stop a server that does not run.
@@ -128,7 +128,7 @@ extension Kernel {
             return true
         }
         guard let server = stopped[request.uid] else {
-            respond(.error(FlotillaError(.unknownServer, "the server is gone")), to: request.ticket)
+            respond(.error(FlotillaError(.unknownServer, "the member was stopped or deleted")), to: request.ticket)
             return true
         }
         if let refusal = refusalOfStart(of: server) {
@@ -154,7 +154,7 @@ extension Kernel {
         }
         if server.core.endIndex != nil { return beingDeleted(server) }
         guard !hasUncancellableJob(server) else {
-            return FlotillaError(.busy, "\(server.creation.id) is writing what other members have sent")
+            return FlotillaError(.busy, "\(server.creation.id) is writing data received from other members")
         }
         seal(server)
         let pendingWrites = PendingWrites(
@@ -256,7 +256,7 @@ extension Kernel {
         retryDelayedChanges()
         retryStops()
         let error = FlotillaError(
-            .outcomeUnknown, "what the server has taken in is not durable yet; it stops all the same")
+            .outcomeUnknown, "the member's latest writes are not durable yet; the member stops anyway")
         respond(.error(error), to: stopped.waiters.takeExpired(at: now))
     }
 
@@ -264,12 +264,12 @@ extension Kernel {
 
     private func startAgain(_ name: ClusterName) throws(FlotillaError) {
         if let server = servers[name] {
-            throw FlotillaError(.alreadyStarted, "\(server.creation.id) runs already")
+            throw FlotillaError(.alreadyStarted, "\(server.creation.id) is already running")
         }
         guard let server = stopped[name] else {
             guard !lost.values.contains(where: { $0.creation?.clusterName == name }) else {
                 throw FlotillaError(
-                    .halted, "the server of \(name) on node \(identity.name) is lost: it can't be started")
+                    .halted, "the member of \(name) on node \(identity.name) is in the lost state: it can't be started")
             }
             throw unknown(name)
         }

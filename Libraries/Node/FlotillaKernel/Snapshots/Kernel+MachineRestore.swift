@@ -50,7 +50,7 @@ extension Kernel {
     ) throws(StorageError) {
         let machine: HostedMachine
         do throws(WireError) { machine = try restorer.finish() } catch {
-            throw StorageError(.machine, "the machine refuses it: \(error.message)")
+            throw StorageError(.machine, "the state machine rejects it: \(error.message)")
         }
         server.storage.restoring = nil
         server.storage.unreadSince = nil

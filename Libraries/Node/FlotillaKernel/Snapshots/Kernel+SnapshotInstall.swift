@@ -81,7 +81,7 @@ extension Kernel {
     /// Rejects the commands that the snapshot covers: this server does not apply them, so it never has their replies.
     private func rejectCoveredCommands(of server: HostedServer, through index: LogIndex) {
         let unknown = FlotillaError(
-            .outcomeUnknown, "\(server.creation.id) was brought up by a snapshot: the command's outcome is not known")
+            .outcomeUnknown, "\(server.creation.id) has caught up from a snapshot: the command's outcome is not known")
         reject(server.pending.takeAll(through: index), by: server, unknown)
     }
 

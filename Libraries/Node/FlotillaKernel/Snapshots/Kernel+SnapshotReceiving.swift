@@ -144,7 +144,8 @@ extension Kernel {
     }
 
     func abandonTransfer(of server: HostedServer) {
-        endTransfer(of: server, FlotillaError(.timeout, "the snapshot was given up: its parts came too slowly"))
+        endTransfer(
+            of: server, FlotillaError(.timeout, "the snapshot transfer was abandoned: its chunks arrived too slowly"))
         startWaitingJobs(of: server)
     }
 

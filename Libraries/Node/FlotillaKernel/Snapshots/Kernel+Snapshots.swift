@@ -113,7 +113,7 @@ extension Kernel {
     }
 
     private func cannotSnapshot(_ server: HostedServer) -> FlotillaError {
-        FlotillaError(.unsupported, "the machine of \(server.creation.id) can't be written down")
+        FlotillaError(.unsupported, "the state machine of \(server.creation.id) does not support snapshots")
     }
 
     /// The machine has failed to write a snapshot, or does not support them.

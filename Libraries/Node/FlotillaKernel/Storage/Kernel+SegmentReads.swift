@@ -128,11 +128,11 @@ extension Kernel {
     private func refuse(_ read: WaitingEntryRead, of server: HostedServer, missing index: LogIndex) {
         let entry = "entry \(index) of \(server.creation.id), which it needs,"
         if server.storage.isInstalling {
-            refuse(read, of: server, "\(entry) makes way for a snapshot of another member", .busy)
+            refuse(read, of: server, "\(entry) is being replaced by a snapshot from another member", .busy)
         } else if index <= server.storage.floor?.index ?? .zero, fillGaps(of: server) {
-            refuse(read, of: server, "\(entry) is gone, and fetched from the other members", .busy)
+            refuse(read, of: server, "\(entry) is missing, and is being fetched from the other members", .busy)
         } else {
-            refuse(read, of: server, "\(entry) is nowhere", .internalError)
+            refuse(read, of: server, "\(entry) is neither in memory nor on disk", .internalError)
         }
     }
 
@@ -171,8 +171,8 @@ extension Kernel {
                 // The job has also read for queries that do not need the damaged entry.
                 let isLost = read.pending.indexes.contains { server.storage.lostEntries?.contains($0) == true }
                 let outlook =
-                    isLost ? "no other member had it; write its value again" : "fetched from the other members"
-                postpone(read, of: server, "an entry that it needs is damaged, and \(outlook): \(error)")
+                    isLost ? "no other member had it; write its value again" : "is being fetched from the other members"
+                postpone(read, of: server, "an entry that it needs is corrupted, and \(outlook): \(error)")
             }
         } else {
             for read in reads {

@@ -184,7 +184,7 @@ extension Kernel {
             }
             if server.storage.incoming?.has(job: number, of: name) == true {
                 if isOutOfSpace { postponeSnapshots(for: server) }
-                let reason = "snapshot \(name) of \(server.creation.id) can't be taken in: \(error.message)"
+                let reason = "snapshot \(name) of \(server.creation.id) can't be installed: \(error.message)"
                 endTransfer(of: server, FlotillaError(isOutOfSpace ? .busy : .internalError, reason))
             }
             // Files that no server needs may take the room.

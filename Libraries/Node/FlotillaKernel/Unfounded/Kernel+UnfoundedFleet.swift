@@ -8,7 +8,7 @@ extension Kernel {
     /// An earlier start of the same size has a majority of its members on disk. So one of them answers, as long as fewer
     /// nodes are silent than that.
     func obstacle(toChosen name: ClusterName, size: Int, silent: [Roster.Node]) -> String? {
-        let unknown = "nobody knows whether there is a cluster \(name) already"
+        let unknown = "can't determine whether cluster \(name) already exists"
         guard unmetPeers.isEmpty else {
             let names = unmetPeers.map(\.description).joined(separator: ", ")
             return "\(unknown), since these configured nodes were never met: \(names). Start them, or name the nodes "
@@ -16,8 +16,10 @@ extension Kernel {
         }
         guard silent.count > size / 2 else { return nil }
         return
-            "\(unknown), since these nodes are silent: \(list(silent)). Name the nodes that "
-            + "are to have the cluster, or say which are gone (flotilla node rebuild, flotilla node forget)"
+            """
+            \(unknown), since these nodes are unreachable: \(list(silent)). Name the nodes that are to have the \
+            cluster, or declare which have failed permanently (flotilla node rebuild, flotilla node forget)
+            """
     }
 
     /// Notes the nodes whose name another one has that has never had a server. Only that is a node which came back empty: a

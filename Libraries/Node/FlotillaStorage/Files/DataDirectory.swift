@@ -106,7 +106,7 @@ private struct Opening {
             try await makeLogDirectory(identity)
         }
         guard identity.incarnation.rawValue < UInt64.max else {
-            throw StorageError(.corrupt, "\(path)/\(Self.identityName) says an impossible incarnation")
+            throw StorageError(.corrupt, "\(path)/\(Self.identityName) contains an invalid start count")
         }
         let previous = identity.start
         identity.incarnation.rawValue += 1

@@ -44,12 +44,14 @@ struct HighestFile {
         func damaged(_ reason: String) -> StorageError {
             StorageError(
                 .corrupt,
-                "\(path) is damaged: \(reason). It says how far the log's files go; put back a copy of it that was made since "
-                    + "the node ended",
+                """
+                \(path) is corrupted: \(reason). It records the newest write-ahead log file; restore a copy that was \
+                made after the node last stopped
+                """,
                 damages: [Damage(file: path, offset: 0, kind: .fileHeader)])
         }
         guard bytes.count == Self.byteCount, bytes.little(UInt64.self, at: 0) == Self.magic else {
-            throw damaged("it has \(bytes.count) bytes, or another kind of file's")
+            throw damaged("it has the wrong file type or length (\(bytes.count) bytes)")
         }
         guard Checksum.crc32c(UnsafeRawBufferPointer(rebasing: bytes[16...])) == bytes.little(UInt32.self, at: 12)
         else {

@@ -56,8 +56,10 @@ struct NodeIdentity: Equatable {
         func damaged(_ reason: String, at offset: Int) -> StorageError {
             StorageError(
                 .corrupt,
-                "\(path) is damaged at offset \(offset): \(reason). It says which node the directory belongs to; put "
-                    + "back a good copy of it, or start the node anew with an empty directory",
+                """
+                \(path) is corrupted at offset \(offset): \(reason). It records which node the directory belongs to; \
+                restore an intact copy, or start the node with an empty data directory
+                """,
                 damages: [Damage(file: path, offset: UInt64(offset), kind: .fileHeader)])
         }
         guard bytes.count >= 20 else { throw damaged("it has only \(bytes.count) bytes", at: bytes.count) }

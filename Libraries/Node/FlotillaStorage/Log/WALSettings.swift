@@ -48,7 +48,7 @@ public struct WALSettings: Sendable {
                     + "\(Limits.walFileEntries) of the longest commands)")
         }
         guard fileBytes % UInt64(WALFormat.blockBytes) == 0 else {
-            throw Self.refusal("wal-max-size-bytes", "is \(fileBytes), no multiple of \(WALFormat.blockBytes)")
+            throw Self.refusal("wal-max-size-bytes", "is \(fileBytes), not a multiple of \(WALFormat.blockBytes)")
         }
         guard preparedFiles >= 1, preparedFiles <= 64 else {
             throw Self.refusal("wal-prepared-files", "is \(preparedFiles), not in 1 ... 64")

@@ -134,8 +134,10 @@ extension WriteAheadLog {
         fail(
             StorageError(
                 .tooLarge,
-                "what the write-ahead log must repeat in each file leaves no room for the next record in the longest file "
-                    + "that there may be, of \(WALFormat.fileBytesMax) bytes; delete clusters"))
+                """
+                the metadata that the write-ahead log repeats in each file leaves no space for the next record, even \
+                at the maximum file size of \(WALFormat.fileBytesMax) bytes; delete clusters
+                """))
     }
 
     private func write(_ current: Current) {

@@ -164,9 +164,11 @@ public struct Recovery {
         guard let first = damages.first(where: { $0.server == nil }) else { return }
         throw StorageError(
             .corrupt,
-            "the write-ahead log is damaged in \(damages.count) places, first \(first); which servers are concerned "
-                + "can't be known. Keep the files; put back a copy that was made since the node ended, or remove this node's "
-                + "members from their clusters and add them again with an empty directory",
+            """
+            the write-ahead log is corrupted in \(damages.count) places, first \(first); the affected members can't be \
+            determined. Keep the files; restore a copy that was made after the node last stopped, or remove this \
+            node's members from their clusters and add them again with an empty data directory
+            """,
             damages: damages)
     }
 }

@@ -152,7 +152,7 @@ package struct SegmentCompactor: Sendable {
         let bytes = UnsafeRawBufferPointer(rebasing: memory.bytes[..<got])
         let damages = positions.compactMap { file.damage(at: $0, in: bytes, from: start) }
         guard damages.isEmpty else {
-            throw StorageError(.corrupt, "\(damages.count) damaged entries in \(file.path)", damages: damages)
+            throw StorageError(.corrupt, "\(damages.count) corrupted entries in \(file.path)", damages: damages)
         }
         var entries = ByteBuffer()
         entries.reserveCapacity(got)

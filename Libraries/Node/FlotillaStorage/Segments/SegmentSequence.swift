@@ -152,7 +152,7 @@ extension SegmentSequence {
         let index = EntryRun.index(at: base)
         let follows = kind == .flushed && last > .zero ? index == last.rawValue + 1 : index > last.rawValue
         guard follows, index <= Limits.position else {
-            throw StorageError(.corrupt, "entry \(index) behind \(last) of \(files.directory)")
+            throw StorageError(.corrupt, "entry \(index) after \(last) of \(files.directory)")
         }
         return (LogIndex(index), EntryRun.length(at: base))
     }

@@ -81,7 +81,7 @@ struct DiscardHead {
         let bytes = try await asStorageError { () async throws(FileSystemError) in
             try await files.contents(of: path, atMost: Self.byteCountMax)
         }
-        func damaged(_ reason: String) -> StorageError { StorageError(.corrupt, "\(path) is damaged: \(reason)") }
+        func damaged(_ reason: String) -> StorageError { StorageError(.corrupt, "\(path) is corrupted: \(reason)") }
         var reader = WireReader(bytes)
         do throws(WireError) {
             guard try reader.integer(as: UInt64.self) == Self.magic else {

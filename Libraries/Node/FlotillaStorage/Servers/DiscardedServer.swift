@@ -38,7 +38,7 @@ package struct DiscardedServer: Sendable {
         time = head.time
         self.files = files
         guard directory.hasSuffix("/\(uid)") else {
-            throw StorageError(.gone, "\(directory) must have the name \(uid), which its server has")
+            throw StorageError(.gone, "\(directory) must be named \(uid), which is its member ID")
         }
         reader = SegmentReader(servers: String(directory.dropLast("/\(uid)".count)), files: files)
         let place = SnapshotDirectory(path: directory, server: uid, cluster: creation.clusterID)
@@ -60,11 +60,11 @@ package struct DiscardedServer: Sendable {
         let hasTail = !tail.entries.isEmpty && tail.first <= inSegments.next
         lastIndex = hasTail ? max(inSegments, tail.first + (tail.entries.count - 1)) : inSegments
         if let damaged = snapshots.damaged.first(where: { $0.kind == .snapshot && $0.index > floor }) {
-            lack = "its newest snapshot, \(damaged.path), is damaged"
+            lack = "its newest snapshot, \(damaged.path), is corrupted"
         } else if let last = head.last {
             lack = last.index > lastIndex ? "its log went through entry \(last.index)" : nil
         } else {
-            lack = "it was not whole when it was deleted"
+            lack = "it was incomplete when it was deleted"
         }
     }
 

@@ -20,7 +20,7 @@ extension StorageWorker {
                 await files.throttle(since: &began)
             }
         } catch {
-            throw StorageError(.machine, "the machine of \(uid) can't be written down: \(error)")
+            throw StorageError(.machine, "the state machine of \(uid) can't be serialized: \(error)")
         }
         return (checksum, bytes)
     }

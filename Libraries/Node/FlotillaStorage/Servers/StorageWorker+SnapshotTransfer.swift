@@ -141,7 +141,7 @@ extension StorageWorker {
                 let header: EntryHeader
                 do throws(EntryHeader.Damage) {
                     header = try EntryHeader.verify(UnsafeRawBufferPointer(rebasing: bytes[offset...]))
-                } catch { throw StorageError(.corrupt, "live entry \(index) has come damaged: \(error)") }
+                } catch { throw StorageError(.corrupt, "live entry \(index) arrived corrupted: \(error)") }
                 guard header.index == index else {
                     throw StorageError(.corrupt, "entry \(header.index) has come in place of live entry \(index)")
                 }
@@ -157,7 +157,7 @@ extension StorageWorker {
         var current = incoming.withLock { $0.removeValue(forKey: uid) }
         guard var now = current, now.name == name, let metadata = now.metadata, now.received == now.live.count else {
             await discard(&current)
-            throw StorageError(.gone, "snapshot \(name) of server \(uid) is not there whole")
+            throw StorageError(.gone, "snapshot \(name) of member \(uid) is not there whole")
         }
         do throws(StorageError) {
             // The entries first: an existing snapshot must have all entries that it needs.

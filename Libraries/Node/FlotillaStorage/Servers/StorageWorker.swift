@@ -216,7 +216,7 @@ package final class StorageWorker: Sendable {
         } catch let error as StorageError {
             throw error
         } catch {
-            throw StorageError(.machine, "the machine of \(uid) can't be written down: \(error)")
+            throw StorageError(.machine, "the state machine of \(uid) can't be serialized: \(error)")
         }
     }
 
@@ -226,7 +226,7 @@ package final class StorageWorker: Sendable {
         try await SnapshotReader.with(file, files: files) { (reader) async throws(StorageError) in
             while true {
                 let piece = try await reader.nextPiece()
-                do { try take(piece) } catch { throw StorageError(.machine, "the machine refuses it: \(error)") }
+                do { try take(piece) } catch { throw StorageError(.machine, "the state machine rejects it: \(error)") }
                 if piece == nil { return reader.metadata.machineVersion }
             }
         }
@@ -281,9 +281,9 @@ extension StorageError {
     init(_ error: SegmentReadError) {
         switch error {
         case .damaged(let damage, _):
-            self.init(.corrupt, "an entry in a segment is damaged: \(damage)", damages: [damage])
+            self.init(.corrupt, "an entry in a segment is corrupted: \(damage)", damages: [damage])
         case .failed(let failure, _): self = failure
-        case .removed(let segment): self.init(.gone, "segment \(segment.number) of server \(segment.uid) is gone")
+        case .removed(let segment): self.init(.gone, "segment \(segment.number) of member \(segment.uid) is gone")
         }
     }
 }

@@ -23,7 +23,7 @@ struct SnapshotBytes: Sendable {
         do throws(StorageError) {
             let size = try await asStorageError { () async throws(FileSystemError) in try await files.size(path) ?? 0 }
             guard SnapshotFormat.fileBytesMin...SnapshotFormat.fileBytesMax ~= size else {
-                throw directory.damaged(name, at: 0, kind: .fileLength, "\(size) bytes are no snapshot")
+                throw directory.damaged(name, at: 0, kind: .fileLength, "\(size) bytes are not a valid snapshot")
             }
             return SnapshotBytes(size: size, directory: directory, name: name, file: file, files: files)
         } catch {

@@ -60,7 +60,7 @@ package struct SnapshotDecoder: Sendable {
     }
 
     private func damaged(_ reason: String) -> StorageError {
-        StorageError(.corrupt, "the snapshot is damaged at offset \(offset): \(reason)")
+        StorageError(.corrupt, "the snapshot is corrupted at offset \(offset): \(reason)")
     }
 
     private mutating func take(_ count: Int) -> ByteBuffer? {
@@ -71,7 +71,7 @@ package struct SnapshotDecoder: Sendable {
 
     private mutating func takeHeader() throws(StorageError) -> Step {
         guard length >= SnapshotFormat.fileBytesMin, length <= SnapshotFormat.fileBytesMax else {
-            throw damaged("no snapshot has \(length) bytes")
+            throw damaged("invalid snapshot size of \(length) bytes")
         }
         guard unread.readableBytes >= SnapshotHeader.byteCount else { return .needsBytes }
         guard let (header, seed) = unread.withUnsafeReadableBytes({ SnapshotHeader.load(from: $0) }) else {
@@ -107,7 +107,7 @@ package struct SnapshotDecoder: Sendable {
     }
 
     private mutating func takeBlock() throws(StorageError) -> Step {
-        guard offset < length else { throw damaged("it goes on behind its end, or has none") }
+        guard offset < length else { throw damaged("its end block is missing, or is followed by more data") }
         guard let head = unread.getSlice(at: unread.readerIndex, length: SnapshotBlock.byteCount) else {
             return .needsBytes
         }
@@ -119,7 +119,7 @@ package struct SnapshotDecoder: Sendable {
                 .version, "a snapshot with a block of kind \(block.kind), which this program does not know")
         }
         guard kind.rawValue >= self.kind.rawValue else {
-            throw damaged("a block of kind \(kind) behind one of kind \(self.kind)")
+            throw damaged("a block of kind \(kind) after one of kind \(self.kind)")
         }
         let span = SnapshotBlock.byteCount + Int(block.length)
         guard Int(block.length) <= SnapshotFormat.pieceBytesMax, UInt64(span) <= length - offset else {
@@ -162,9 +162,9 @@ package struct SnapshotDecoder: Sendable {
             let bytes = unread.getSlice(at: unread.readerIndex, length: SnapshotEnd.byteCount),
             let end = SnapshotEnd.load(from: bytes, seed: seed, offset: offset), end.length == length,
             end.tally == tally
-        else { throw damaged("its end block is not right, or counts other blocks than have come") }
+        else { throw damaged("its end block is invalid, or does not match the blocks received") }
         _ = take(SnapshotEnd.byteCount)
-        guard unread.readableBytes == 0 else { throw damaged("it goes on behind its end") }
+        guard unread.readableBytes == 0 else { throw damaged("more data follows its end block") }
         stage = .ended
         return .end
     }

@@ -23,7 +23,7 @@ package struct SnapshotDirectory: Sendable, Hashable {
     ) -> StorageError {
         let path = path(of: name)
         return StorageError(
-            .corrupt, "\(path) is damaged at offset \(offset): \(reason)",
+            .corrupt, "\(path) is corrupted at offset \(offset): \(reason)",
             damages: [Damage(file: path, offset: offset, length: length, kind: kind, server: server)])
     }
 }

@@ -142,7 +142,7 @@ extension SnapshotReader {
         at offset: UInt64
     ) async throws(StorageError) -> (kind: SnapshotBlockKind, block: SnapshotBlock, checksum: UInt32) {
         let room = byteCount - UInt64(SnapshotEnd.byteCount) - offset
-        guard room >= SnapshotBlock.byteCount else { throw damaged(at: offset, "no room for a block") }
+        guard room >= SnapshotBlock.byteCount else { throw damaged(at: offset, "too few bytes remain for a block") }
         let head = try await bytes.read(at: offset, count: SnapshotBlock.byteCount)
         guard let (block, checksum) = SnapshotBlock.load(from: head, seed: seed, offset: offset) else {
             throw damaged(at: offset, "the checksum of a block's head does not match")
@@ -153,7 +153,7 @@ extension SnapshotReader {
                 "\(directory.path(of: name)) has a block of kind \(block.kind), which this program does not know")
         }
         guard kind != .end, kind.rawValue >= progress.kind.rawValue else {
-            throw damaged(at: offset, "a block of kind \(kind) behind one of kind \(progress.kind)")
+            throw damaged(at: offset, "a block of kind \(kind) after one of kind \(progress.kind)")
         }
         guard Int(block.length) <= SnapshotFormat.pieceBytesMax,
             UInt64(block.length) <= room - UInt64(SnapshotBlock.byteCount)

@@ -47,7 +47,8 @@ package struct SnapshotReceiver: Sendable {
             throw StorageError(.tooLarge, "a snapshot of \(length) bytes, the limit is \(limit)")
         }
         guard length >= SnapshotFormat.fileBytesMin, index > .zero else {
-            throw directory.damaged(name, at: 0, kind: .fileLength, "\(length) bytes at index \(index) are no snapshot")
+            throw directory.damaged(
+                name, at: 0, kind: .fileLength, "\(length) bytes at index \(index) are not a valid snapshot")
         }
         let path = directory.path(of: name)
         let file = try await asStorageError { () async throws(FileSystemError) in

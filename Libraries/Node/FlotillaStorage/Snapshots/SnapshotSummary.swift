@@ -111,7 +111,7 @@ struct SnapshotSummary {
         guard let end = SnapshotEnd.load(from: encoded, seed: seed, offset: offset), end.length == bytes.size else {
             throw directory.damaged(
                 name, at: offset, length: UInt64(SnapshotEnd.byteCount), kind: .snapshotEnd,
-                "it has no end block, so it is not whole")
+                "it has no end block, so it is incomplete")
         }
         return end
     }

@@ -60,7 +60,7 @@ package final class TLSBoundary: ChannelDuplexHandler {
         // It opens for the user later.
         guard let limit else { return }
         timer = context.eventLoop.assumeIsolated().scheduleTask(in: limit) {
-            self.fail(TLSFailure("it did not answer in time when it was asked to encrypt", isFinal: false), context)
+            self.fail(TLSFailure("it did not respond to the TLS handshake in time", isFinal: false), context)
         }
     }
 

@@ -44,13 +44,14 @@ package final class PageCertificates: Sendable {
     /// Why browsers would refuse pages with a certificate that nodes take. It keeps no process from starting.
     package static func complaint(about credentials: Credentials) -> String? {
         credentials.path.restriction(for: .accepting).map {
-            $0.text("the certificate of \(credentials.name)", authorities: "") + ", as pages need it"
+            $0.text("the certificate of \(credentials.name)", authorities: "") + ", which HTTPS requires"
         }
     }
 
     private static func check(_ credentials: Credentials) async throws(SecurityFileError) -> Shown {
         if case .wrongUse(let use)? = await credentials.trust.problem(of: credentials.chain, for: [.accepting]) {
-            throw SecurityFileError("the certificate of \(credentials.name) is not made for \(use), as pages need it")
+            throw SecurityFileError(
+                "the certificate of \(credentials.name) is not made for \(use), which HTTPS requires")
         }
         do { return try credentials.forTLS } catch { throw SecurityFileError("\(error)") }
     }

@@ -132,7 +132,8 @@ extension Hello: WireCodable {
         }
         let version = FormatVersion(major: try reader.integer(), minor: try reader.integer())
         guard version.major == FormatVersion.wire.major else {
-            throw WireError(.version, "protocol \(version) is spoken there, \(FormatVersion.wire) here")
+            throw WireError(
+                .version, "the other side uses protocol \(version), and this side uses \(FormatVersion.wire)")
         }
         let features: UInt64 = try reader.integer()
         let role: Role

@@ -10,7 +10,7 @@ extension ClusterClient where Machine == Tree {
         let reply = try await read(.status, as: "limits", .consistent, timeout)
         guard case .status(let status) = reply.outcome, let limits = status.limits else {
             throw FlotillaError(
-                .unsupported, "the leader of \(name) has an earlier release, which does not tell limits")
+                .unsupported, "the leader of \(name) has an earlier release, which does not report limits")
         }
         return limits
     }

@@ -43,7 +43,9 @@ extension ClusterClient {
         } catch {
             throw FlotillaError(
                 .replyGone,
-                "the command was applied at \(result.index), but node \(node) does not say so: \(error.reasonOfEnd)")
+                """
+                the command was applied at \(result.index), but node \(node) has not confirmed it: \(error.reasonOfEnd)
+                """)
         }
         return result
     }

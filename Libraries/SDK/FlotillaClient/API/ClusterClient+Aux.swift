@@ -21,7 +21,7 @@ extension ClusterClient {
         guard case .auxReply(let reply) = response else { throw response.unexpected }
         return try decodeReply(
             reply, as: Machine.AuxReply.self,
-            what: "the command was carried out, but the reply of the member's own part")
+            what: "the auxiliary command was carried out, but its reply")
     }
 
     /// Sends a command to the auxiliary part of a member's state machine, and returns once the member has received it.

@@ -24,7 +24,8 @@ extension ClusterClient {
                 guard case .memberChanged = response else { throw response.unexpected }
                 return
             } catch let error as FlotillaError where error.code == .unsupported {
-                throw FlotillaError(.unsupported, "\(name) records no size before the upgrade of its nodes is finished")
+                throw FlotillaError(
+                    .unsupported, "the size of \(name) can't be set before the upgrade of its nodes is finished")
             } catch let error as FlotillaError
                 where error.code == .clusterChangeNotPermitted && deadline - .now() > .milliseconds(200)
             {

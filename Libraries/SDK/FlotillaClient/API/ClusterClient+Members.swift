@@ -126,7 +126,8 @@ extension ClusterClient {
         let deadline = client.deadline(timeout)
         // A leader of an earlier release would take the request for a broken frame.
         guard try await members(timeout: timeout).configuration.formatLevel >= .moves else {
-            throw FlotillaError(.unsupported, "\(name) records no moves before the upgrade of its nodes is finished")
+            throw FlotillaError(
+                .unsupported, "members of \(name) can't be moved before the upgrade of its nodes is finished")
         }
         return try await change(.move(member, to: node), waiting: true, timeout: client.timeLeft(until: deadline))
     }
@@ -137,7 +138,7 @@ extension ClusterClient {
     public func cancelMove(of member: ServerUID, timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         guard let old = try await members(timeout: timeout).configuration.member(member) else {
-            throw FlotillaError(.unknownMember, "\(member) is no member of \(name)")
+            throw FlotillaError(.unknownMember, "\(member) is not a member of \(name)")
         }
         do { try await moveMember(member, to: old.id.node, timeout: client.timeLeft(until: deadline)) } catch let error
             as FlotillaError where error.code == .alreadyMember
@@ -171,7 +172,7 @@ extension ClusterClient {
             let response = try await askLeader(deadline, isQuick: true) { .members($0) }
             guard case .memberList(let list) = response else { throw response.unexpected }
             guard let found = list.configuration.member(member) else {
-                throw FlotillaError(.unknownMember, "\(member) is no member of \(name)")
+                throw FlotillaError(.unknownMember, "\(member) is not a member of \(name)")
             }
             if found.isVoter { return }
             guard deadline > .now() else {

@@ -36,7 +36,7 @@ extension ClusterClient {
         let item = item(after: entry) { query.encode(into: &$0) }
         let raw = try await submit(item, OperationKind(consistency), timeout)
         return QueryResult(
-            answer: try decode(raw.reply, as: Machine.Answer.self, what: "the answer"), index: raw.index,
+            answer: try decode(raw.reply, as: Machine.Answer.self, what: "the result"), index: raw.index,
             term: raw.term,
             server: raw.server, name: raw.leader)
     }

@@ -144,7 +144,7 @@ extension FlotillaClient {
 
     private static func unexpectedAnswer(to request: ArchiveRequest) -> FlotillaError {
         FlotillaError(
-            .internalError, "the node answered a frame of type \(request.frameType) with one that is no answer to it")
+            .internalError, "the node sent an unexpected response to a frame of type \(request.frameType)")
     }
 }
 

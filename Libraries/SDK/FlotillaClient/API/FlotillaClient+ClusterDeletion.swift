@@ -39,7 +39,7 @@ extension FlotillaClient {
         if let reason = try? await registeredObstacle(to: name) { return FlotillaError(.unreachable, reason) }
         // Without an answer, nobody knows which disks are silent.
         guard (try? await mayBeOnSilentNodes(name)) ?? true else { return error }
-        return FlotillaError(.unreachable, "nobody knows whether there is such a cluster: \(error.message)")
+        return FlotillaError(.unreachable, "can't determine whether the cluster exists: \(error.message)")
     }
 
     /// What the fleet says of a name that only the catalogue has. A deleted cluster stays there for a moment.
@@ -100,8 +100,10 @@ extension FlotillaClient {
         else { return nil }
         return FlotillaError(
             .refused,
-            "no server of cluster \(name) runs, and \(holder.id) is \(holder.state): start the servers, or delete each "
-                + "(flotilla server delete)")
+            """
+            no member of cluster \(name) runs, and \(holder.id) is \(holder.state): start the members, or delete each \
+            (flotilla server delete)
+            """)
     }
 
     /// The state of a call to `deleteCluster`.
@@ -140,7 +142,7 @@ extension FlotillaClient {
             }
             attempt.found = located
             guard let leader = located.leader, let member = located.configuration.member(leader) else {
-                throw FlotillaError(.noLeader, "the leader of \(attempt.name) is no member of it")
+                throw FlotillaError(.noLeader, "the leader of \(attempt.name) is not a member of it")
             }
             return try await askToDelete(&attempt, leader, at: member.address)
         } catch {

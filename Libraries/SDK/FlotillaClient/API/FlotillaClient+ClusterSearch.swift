@@ -119,18 +119,21 @@ extension FlotillaClient {
         where !other.isFromBlankNode && fleet.admits(other) {
             return (other, nil)
         }
-        let unknown = "nobody knows whether there is a cluster \(name) already"
+        let unknown = "can't determine whether cluster \(name) already exists"
         guard fleet.admits(first) else {
             return (
                 first,
-                "\(unknown): no node answers for the fleet that this client has used. To use another one, restart it"
+                """
+                \(unknown): no node of the fleet that this client has used is reachable. To use another fleet, restart \
+                the client
+                """
             )
         }
         let silent = addresses.filter { answers[$0] == nil }.map(\.description).joined(separator: ", ")
         return (
             first,
             silent.isEmpty
-                ? nil : "\(unknown): only empty nodes without peers answer, and these endpoints don't: \(silent)"
+                ? nil : "\(unknown): only empty nodes without peers respond, and these endpoints don't: \(silent)"
         )
     }
 
@@ -178,8 +181,10 @@ extension FlotillaClient {
         // The first elections of these nodes don't check the name, and a silent node without a name can't get a member.
         let isUnsure = silent.count > proposal.count / 2 || down.count < silent.count && proposal.count < size
         let obstacle =
-            "nobody knows whether there is a cluster \(name) already, since nodes are silent: "
-            + "\(silent.map(\.description).joined(separator: "; ")). Name the nodes that are to have it"
+            """
+            can't determine whether cluster \(name) already exists, since nodes are unreachable: \
+            \(silent.map(\.description).joined(separator: "; ")). Name the nodes that should host it
+            """
         return ClusterSearch(
             proposal: proposal, upCount: proposal.count { !down.contains($0) }, obstacle: isUnsure ? obstacle : "")
     }
@@ -193,7 +198,10 @@ extension ServerSummary {
     /// The error for a new cluster of this server's name.
     fileprivate var nameIsTaken: FlotillaError {
         let advice =
-            state == .lost ? "; it is lost: restore the cluster, or delete it (flotilla server delete \(id))" : ""
+            state == .lost
+            ? "; its member is in the lost state: restore the cluster, or delete the member "
+                + "(flotilla server delete \(id))"
+            : ""
         return FlotillaError(.clusterExists, "node \(node) already has a cluster named \(name)\(advice)")
     }
 }

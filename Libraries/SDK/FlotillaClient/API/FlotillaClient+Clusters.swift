@@ -40,8 +40,10 @@ extension FlotillaClient {
         guard settings.readableBytes <= Limits.machineConfigurationBytes else {
             throw FlotillaError(
                 .tooLarge,
-                "the machine configuration has \(settings.readableBytes) bytes, "
-                    + "the limit is \(Limits.machineConfigurationBytes)"
+                """
+                the state machine configuration has \(settings.readableBytes) bytes, the limit is \
+                \(Limits.machineConfigurationBytes)
+                """
             )
         }
         var generator = SystemRandomNumberGenerator()
@@ -55,7 +57,7 @@ extension FlotillaClient {
         var mayRun = false
         do { return try await start(request, by: able.isEmpty ? nodes : able, deadline, mayRun: &mayRun) } catch {
             guard mayRun, error.saysNotDone else { throw error }
-            throw FlotillaError(.outcomeUnknown, "cluster \(name) may be running or not: \(error.reasonOfEnd)")
+            throw FlotillaError(.outcomeUnknown, "cluster \(name) may or may not be running: \(error.reasonOfEnd)")
         }
     }
 
@@ -127,7 +129,7 @@ extension FlotillaClient {
             let located = try await cluster(name, of: Counter.self)
                 .location(waiting: true, timeout: timeLeft(until: deadline))
             guard let leader = located.leader.flatMap({ located.configuration.member($0)?.id }) else {
-                throw FlotillaError(.noLeader, "nobody leads \(name)")
+                throw FlotillaError(.noLeader, "\(name) has no leader")
             }
             return ClusterStarted(
                 cluster: located.cluster, leader: leader, started: started,

@@ -65,13 +65,13 @@ extension FlotillaClient {
         if marks.contains(where: \.mayHaveServers) {
             let advice =
                 connected.contains { $0.name == name }
-                ? "It runs with a new disk: run 'flotilla node rebuild \(name)'"
+                ? "It runs with a new data directory: run 'flotilla node rebuild \(name)'"
                 : marks.contains(.empty)
-                    ? "That concerns an earlier disk of it. If this disk is gone for good, add --force"
-                    : "Start it and run 'flotilla node decommission \(name)'. If it is gone for good, add --force"
+                    ? "Only an earlier data directory was decommissioned. If this one is permanently lost, add --force"
+                    : "Start it and run 'flotilla node decommission \(name)'. If it has failed permanently, add --force"
             throw FlotillaError(
                 .refused,
-                "node \(name) has not shown that it is empty, and may have clusters that no answering node knows. "
+                "node \(name) has not shown that it is empty, and may have clusters that no reachable node knows. "
                     + advice)
         }
         let silent = roster.nodes.filter { row in
@@ -80,8 +80,10 @@ extension FlotillaClient {
         guard marks.contains(.empty), !silent.isEmpty else { return }
         throw FlotillaError(
             .refused,
-            "the decommission of node \(name) may have been cancelled at a node that does not answer: "
-                + "\(Set(silent.map(\.name.description)).sorted().joined(separator: ", ")). Wait for it, or add --force"
+            """
+            the decommission of node \(name) may have been cancelled at a node that does not respond: \
+            \(Set(silent.map(\.name.description)).sorted().joined(separator: ", ")). Wait for it, or add --force
+            """
         )
     }
 

@@ -42,7 +42,7 @@ extension FlotillaClient {
         guard !suspects.isEmpty else { return [] }
         // A cluster may just have been started or deleted. So it must be registered both before and after the nodes deny it.
         let list = try await clusterList()
-        guard list.silent.isEmpty else { throw FlotillaError(.unreachable, "a node has stopped answering") }
+        guard list.silent.isEmpty else { throw FlotillaError(.unreachable, "a node has stopped responding") }
         return suspects.subtracting(list.clusters.map(\.name)).intersection(try await registeredNames()).sorted()
     }
 
@@ -66,7 +66,7 @@ extension FlotillaClient {
             return (error as? FlotillaError)?.code != .unsupported
         }
         guard !lists.isEmpty || !hasCatalogue else {
-            throw FlotillaError(.noLeader, "the catalogue of names does not answer")
+            throw FlotillaError(.noLeader, "the catalogue of names does not respond")
         }
         return Set(lists.joined())
     }

@@ -177,7 +177,8 @@ extension FlotillaClient {
         let own = found?.filter { $0.cluster == meant }
         if changed == nil, own?.isEmpty == true, let other = found?.first {
             throw FlotillaError(
-                .unknownMember, "\(server) is no member of cluster \(meant), but a server of \(other.cluster); it stays"
+                .unknownMember,
+                "\(server) is not a member of cluster \(meant), but of \(other.cluster); it was not changed"
             )
         }
         // Somebody may have added a member there since the leader said that there is none.
@@ -200,7 +201,7 @@ extension FlotillaClient {
         let code = error.saysNotDone ? nil : (error as? FlotillaError)?.code
         return FlotillaError(
             code ?? .outcomeUnknown,
-            "\(server) is no member any more, but its server was not \(word); try again: \(error.reasonOfEnd)")
+            "\(server) was removed from its cluster, but was not \(word); try again: \(error.reasonOfEnd)")
     }
 
     /// The server that a node has of the cluster in `clusterIDs`; `nil` if the name must be enough.
@@ -215,7 +216,7 @@ extension FlotillaClient {
         let own = found.filter { $0.cluster == meant }
         guard let chosen = own.first(where: { $0.state != .lost }) ?? own.first else {
             throw FlotillaError(
-                .unknownServer, "\(server) is a server of cluster \(first.cluster), and not of \(meant)")
+                .unknownServer, "\(server) is a member of cluster \(first.cluster), and not of \(meant)")
         }
         return chosen.uid
     }

@@ -72,7 +72,7 @@ extension NotificationBatch.QueryNotification {
     init(_ item: RawNotifications.Item, of raw: RawNotifications) {
         correlation = item.correlation
         do throws(FlotillaError) {
-            result = .success(try raw.read(item, as: Machine.Answer.self, what: "the answer"))
+            result = .success(try raw.read(item, as: Machine.Answer.self, what: "the result"))
         } catch {
             result = .failure(error)
         }

@@ -25,7 +25,7 @@ extension SessionMessage {
         case .event(.message(let bytes, let mark)):
             self = .message(try decode(bytes, as: Machine.Message.self, what: "a message"), mark: mark)
         case .event(.applied(let correlation, let index, let reply)):
-            let reply = try decode(reply, as: Machine.Reply.self, what: "the reply to a command of the machine")
+            let reply = try decode(reply, as: Machine.Reply.self, what: "the reply to a command of the state machine")
             self = .applied(correlation: correlation, index: index, reply: reply)
         case .event(.deposed): return nil
         }

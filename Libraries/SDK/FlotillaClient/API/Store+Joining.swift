@@ -164,15 +164,18 @@ extension Store {
         guard there.machine == own.machine else {
             throw FlotillaError(
                 .invalidArgument,
-                "the store of \(other.node.name) has the machine \(there.machine), this one \(own.machine)")
+                "the store of \(other.node.name) has the state machine \(there.machine), this one \(own.machine)")
         }
         // The other node has lost its disk and started an empty store. The last copies of its old data are here.
         let isMemberHere = own.configuration.members.contains { $0.id.node == other.node.name }
         guard there.cluster == own.cluster || !isMemberHere else {
             throw FlotillaError(
                 .clusterChangeNotPermitted,
-                "\(other.node.name) is a member of the store of \(node.name), and runs another store, as after the loss of its disk. "
-                    + "Have \(other.node.name) join \(node.name): it gets everything back; nothing was discarded")
+                """
+                \(other.node.name) is a member of the store of \(node.name), and runs another store, as after the loss \
+                of its data directory. Have \(other.node.name) join \(node.name): it gets everything back; nothing was \
+                discarded
+                """)
         }
         guard there.configuration.members.count - (listed == nil ? 0 : 1) < Limits.members else {
             throw FlotillaError(.invalidArgument, "the store has \(Limits.members) members, which is the limit")
@@ -198,8 +201,7 @@ extension Store {
         } catch {
             throw FlotillaError(
                 .outcomeUnknown,
-                "\(server) has not joined (\(failure)), may be a member all the same, and was left so: it could not be "
-                    + "removed (\(error))")
+                "\(server) has not joined (\(failure)), but may still be a member: it could not be removed (\(error))")
         }
         do {
             try await delete(own, client.deadline(nil))
@@ -208,7 +210,7 @@ extension Store {
         } catch {
             throw FlotillaError(
                 .unreachable,
-                "\(server) has not joined (\(failure)), and no store could be begun in its place: \(error)")
+                "\(server) has not joined (\(failure)), and no store could be created in its place: \(error)")
         }
     }
 
@@ -316,7 +318,7 @@ extension Store {
             }
         } catch {
             guard mayHaveHappened else { throw error }
-            throw FlotillaError(.outcomeUnknown, "the members may be changed or not: \(error.reasonOfEnd)")
+            throw FlotillaError(.outcomeUnknown, "the members may or may not have changed: \(error.reasonOfEnd)")
         }
     }
 }

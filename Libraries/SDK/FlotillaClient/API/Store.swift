@@ -141,7 +141,7 @@ public struct Store: Sendable {
     @discardableResult
     public func waitForLeader(timeout: Duration? = nil) async throws -> ServerID {
         guard let leader = try await cluster.leader(waiting: true, timeout: timeout) else {
-            throw FlotillaError(.noLeader, "nobody leads \(id)")
+            throw FlotillaError(.noLeader, "\(id) has no leader")
         }
         return leader
     }

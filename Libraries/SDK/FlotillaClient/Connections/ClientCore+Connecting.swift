@@ -202,7 +202,8 @@ extension ClientCore {
         let requests = connection.requests.sorted { $0.key < $1.key }
         connection.requests = [:]
         let unknown = FlotillaError(
-            .outcomeUnknown, "\(link.key.address) went away after it was asked: \(error.message)")
+            .outcomeUnknown,
+            "the connection to \(link.key.address) was lost after the request was sent: \(error.message)")
         for (_, pending) in requests { pending.complete(.failure(unknown)) }
         let unsent = link.waiting
         link.waiting = []

@@ -77,7 +77,7 @@ extension ClientCore {
             // A callback may have closed the connection, which answers all of its requests.
             guard connection.requests.removeValue(forKey: number) != nil else { continue }
             let text =
-                "\(title(of: link.key.address)) did not answer in time when it was asked \(pending.request.purpose)"
+                "\(title(of: link.key.address)) did not respond in time when it was asked \(pending.request.purpose)"
             pending.complete(.failure(FlotillaError(.timeout, text)))
         }
     }

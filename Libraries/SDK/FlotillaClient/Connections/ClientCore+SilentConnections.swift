@@ -43,7 +43,7 @@ extension ClientCore {
                 connection.watch.dialEnded(isWelcomed: spare != nil)
             }
         case .close?:
-            connection.close(FlotillaError(.unreachable, "the connection has fallen silent, and a new one works"))
+            connection.close(FlotillaError(.unreachable, "the connection has stopped responding, and a new one works"))
         case nil: break
         }
     }

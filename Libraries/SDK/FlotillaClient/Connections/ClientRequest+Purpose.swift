@@ -19,17 +19,17 @@ extension ClientRequest {
         case .changeMembers(_, .move(_, let node), _, _): "to move a member to node \(node)"
         case .openSession, .openSessionWithLease: "for a session"
         case .keepSessions, .endSessions: "to keep or to end sessions"
-        case .auxCommand: "something of the member's own"
+        case .auxCommand: "to run an auxiliary command"
         case .deleteCluster: "to delete a cluster"
-        case .controlServer(let cluster, let action, _): "to \(action.verb) its server of cluster \(cluster)"
+        case .controlServer(let cluster, let action, _): "to \(action.verb) its member of cluster \(cluster)"
         case .meetNode(let node, _, _): "to connect to node \(node)"
         case .forgetNode(let node, _, _, _): "to forget node \(node)"
-        case .listVersions: "for what it can run"
-        case .approveVersions: "to approve versions of machines"
+        case .listVersions: "for its supported versions"
+        case .approveVersions: "to approve state machine versions"
         case .rebuildNode(let node): "to replace the members of node \(node)"
         case .awaitApplied(_, let entry, _): "when entry \(entry.index) is applied"
         case .readEntry(_, let index, _): "for entry \(index)"
-        case .startServer(let request): "to start a server of cluster \(request.name)"
+        case .startServer(let request): "to start a member of cluster \(request.name)"
         case .archive: "for what an archive needs"
         case .fleet(let request): request.purpose
         }
@@ -52,11 +52,11 @@ extension FleetRequest {
         switch self {
         case .findCluster(let name, _): "whether there is a cluster \(name)"
         case .listServers: "for its clusters"
-        case .inspectCluster(let name, _): "for its servers of cluster \(name)"
+        case .inspectCluster(let name, _): "for its members of cluster \(name)"
         case .readRoster: "for the roster"
         case .markNode(_, let mark, _): "to mark a node as \(mark)"
         case .drainNode(let isDrained): isDrained ? "to take no leaders" : "to take leaders again"
-        case .controlServer(let name, _, let action, _): "to \(action.verb) its server of cluster \(name)"
+        case .controlServer(let name, _, let action, _): "to \(action.verb) its member of cluster \(name)"
         case .approveFormatLevel(let level): "to approve format level \(level)"
         }
     }

@@ -66,7 +66,7 @@ extension FlotillaClient {
                 if let peer = overview.peers.first(where: { $0.name == name }) { return peer.address }
             } catch { silent.append("\(address): \(error)") }
         }
-        let rest = silent.isEmpty ? "" : "; not answered have \(silent.joined(separator: "; "))"
+        let rest = silent.isEmpty ? "" : "; no response from \(silent.joined(separator: "; "))"
         throw FlotillaError(.unreachable, "no node that is connected knows a node named \(name)\(rest)")
     }
 
@@ -180,7 +180,7 @@ extension ClientResponse {
     }
     /// The error for an answer of the wrong type.
     var unexpected: FlotillaError {
-        FlotillaError(.internalError, "the node answered with a frame of type \(frameType)")
+        FlotillaError(.internalError, "the node responded with a frame of type \(frameType)")
     }
 }
 
@@ -188,7 +188,8 @@ extension FlotillaError {
     /// The error for a request that changes something. After a timeout it is unknown whether the node has carried it
     /// out.
     var treatingTimeoutAsUnknown: FlotillaError {
-        code == .timeout ? FlotillaError(.outcomeUnknown, "it may be done or not: \(message)") : self
+        code == .timeout
+            ? FlotillaError(.outcomeUnknown, "the request may or may not have taken effect: \(message)") : self
     }
 }
 

@@ -105,7 +105,7 @@ final class NodeConnection: ChannelInboundHandler {
         }
         guard !isReported else {
             return pending.complete(
-                .failure(FlotillaError(.unreachable, "the connection was closed before it was asked")))
+                .failure(FlotillaError(.unreachable, "the connection was closed before the request was sent")))
         }
         let correlation = nextCorrelation
         nextCorrelation += 1

@@ -30,7 +30,7 @@ enum NodeRequest: Sendable {
             case .setIntent: "to set the size of a cluster"
             case .forgetCluster(let name, _): "to forget cluster \(name)"
             case .listNames: "for the names in the catalogue"
-            case .forceShrink(let name, _): "to go on alone with its server of cluster \(name)"
+            case .forceShrink(let name, _): "to shrink cluster \(name) to its own member"
             }
         }
     }

@@ -81,7 +81,7 @@ extension ClientCore {
     ) -> FlotillaError {
         let refusal = slot.refusal ?? (slot.kind.isQuery ? nil : cluster.session.refusal)
         if !slot.isSent, let refusal, refusal.code == .busy {
-            return FlotillaError(.busy, "no room before the deadline: \(refusal.message)")
+            return FlotillaError(.busy, "still busy at the deadline: \(refusal.message)")
         }
         if slot.isSent {
             let server = serverAsked(slot)
@@ -98,7 +98,7 @@ extension ClientCore {
     }
 
     private func noAnswerText(from server: ServerID?) -> String {
-        "no answer came\(server.map { " from \($0)" } ?? "") before the deadline"
+        "no response came\(server.map { " from \($0)" } ?? "") before the deadline"
     }
 
     /// The error for something that could not be sent to a cluster because no leader could be reached.
@@ -128,7 +128,7 @@ extension ClientCore {
     }
 
     private func unreachableLeader(_ leader: Target, of cluster: ClusterRoute) -> FlotillaError {
-        let reason = link(leader.address, lane: 0).lastError?.message ?? "\(title(of: leader.address)) did not answer"
+        let reason = link(leader.address, lane: 0).lastError?.message ?? "\(title(of: leader.address)) did not respond"
         // A node in a private network may advertise an address that can't be reached from elsewhere.
         let advice =
             endpoints.contains(leader.address)
@@ -147,7 +147,7 @@ extension ClientCore {
 
     /// Fails operations that wait for room in the client. `endTurn` must follow.
     func expireWaiters(_ error: (any Error)? = nil, where condition: (SubmissionQueue.Waiter) -> Bool) {
-        let refusal = FlotillaError(.busy, "there was no room among the open commands before the deadline")
+        let refusal = FlotillaError(.busy, "too many commands were in flight until the deadline")
         let expired = submissions.removeWaiters(where: condition)
         guard !expired.isEmpty else { return }
         hasWaiterGivenUp = true

@@ -57,7 +57,7 @@ extension ClientCore {
     /// Stops waiting for what a former leader says about a session, so that the new leader is asked at once.
     func abandonSessionRequests(to former: Target) {
         guard let connection = link(former.address, lane: 0).connection else { return }
-        let error = FlotillaError(.notLeader, "another member leads by now")
+        let error = FlotillaError(.notLeader, "another member is now the leader")
         let numbers = connection.requests.compactMap { number, pending -> UInt64? in
             guard case .plain(let request) = pending.request else { return nil }
             return switch request {

@@ -8,7 +8,8 @@ extension ClientCore {
         guard !isShutDown else { return .failure(Self.closed) }
         let cluster = cluster(name)
         guard configuration.exactlyOnce else {
-            return .failure(FlotillaError(.invalidArgument, "the client has no sessions that could be told anything"))
+            return .failure(
+                FlotillaError(.invalidArgument, "this client has sessions disabled, so it can't receive messages"))
         }
         guard let session = cluster.session.current else {
             return .failure(FlotillaError(.sessionExpired, "the session with \(name) has just ended"))

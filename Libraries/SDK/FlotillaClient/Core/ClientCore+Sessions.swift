@@ -55,7 +55,7 @@ extension ClientCore {
                 // The cluster may have been deleted and started again under its name. The session's number means
                 // nothing in the new one.
                 let isOther = cluster.located?.cluster != meant
-                let gone = FlotillaError(.unknownServer, "\(cluster.name) is another cluster by now")
+                let gone = FlotillaError(.unknownServer, "\(cluster.name) now names a different cluster")
                 self.sessionOpened(isOther ? .failure(gone) : result, of: cluster, by: target, asked: asked)
             })
         return false
@@ -150,7 +150,7 @@ extension ClientCore {
     func moveToNextSession(_ number: Int) -> Bool {
         if table[number].isUncertain {
             let error = FlotillaError(.sessionExpired, "the session has ended")
-            finish(number, abandonedBecause: error, what: "its session has ended before an answer came")
+            finish(number, abandonedBecause: error, what: "its session has ended before a response came")
             return false
         }
         table.unseal(number)

@@ -9,7 +9,8 @@ extension ClientCore {
             counters.unknowns += 1
             let leader = serverAsked(table[number]) ?? route(table[number].route).0.leader?.id
             finish(
-                number, FlotillaError(.outcomeUnknown, "the command may be applied or not: \(what)", leader: leader))
+                number,
+                FlotillaError(.outcomeUnknown, "the command may or may not be applied: \(what)", leader: leader))
         } else {
             finish(number, error)
         }
@@ -28,6 +29,6 @@ extension ClientCore {
     func finish(_ number: Int, refusedBecause error: FlotillaError) {
         if error.code == .outcomeUnknown { counters.unknowns += 1 }
         guard table[number].isUncertain else { return finish(number, error) }
-        finish(number, abandonedBecause: error, what: "no answer came at first, and then: \(error.message)")
+        finish(number, abandonedBecause: error, what: "no response came at first, and then: \(error.message)")
     }
 }

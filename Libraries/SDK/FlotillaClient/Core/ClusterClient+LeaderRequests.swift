@@ -25,7 +25,7 @@ extension ClusterClient {
             let located: Located
             do { located = try await waitForLeader(deadline) } catch { throw error.orCancellation }
             guard let leader = located.leader, let member = located.configuration.member(leader) else {
-                throw FlotillaError(.noLeader, "the leader of \(name) is no member of it")
+                throw FlotillaError(.noLeader, "the leader of \(name) is not a member of it")
             }
             let limit = isQuick ? min(deadline, .now() + patience) : deadline
             do {
@@ -35,7 +35,7 @@ extension ClusterClient {
                 // Also for the next call.
                 if isLate { suspectLeader() }
                 if once, isLate || error.code == .outcomeUnknown {
-                    throw FlotillaError(.outcomeUnknown, "the request may be carried out or not: \(error.message)")
+                    throw FlotillaError(.outcomeUnknown, "the request may or may not be carried out: \(error.message)")
                 }
                 if isLate { try Task.checkCancellation() }
                 guard error.isWorthRetrying || isQuick && isLate, deadline > .now() else { throw error }

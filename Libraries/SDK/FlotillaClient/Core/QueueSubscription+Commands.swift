@@ -63,7 +63,7 @@ extension QueueSubscription {
             // The session's next subscription must know it too.
             _ = await queue.withSession { $0.leftQueueAt = raw.index }
         }
-        return try decode(raw.reply, as: Queue.Reply.self, what: "the cluster is no queue: its reply")
+        return try decode(raw.reply, as: Queue.Reply.self, what: "the cluster is not a queue: its reply")
     }
 
     /// The next command to send. If there is none, sending ends, and so does the wait of those who waited for it.

@@ -31,12 +31,13 @@ package enum ArchiverCommandLine {
 struct ArchiverCommand: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "flotilla-archiver",
-        abstract: "Keeps copies of clusters in an SQLite database, and restores clusters from them.",
+        abstract: "Backs up clusters to an SQLite database (the archive), and restores clusters from the archive.",
         discussion: """
-            The options of run, --database, --endpoints, --keep and --keep-days have environment variables: FLOTILLA_ and \
-            the name in capitals, as in FLOTILLA_DATABASE. Exit \
-            codes: 0 done; 1 refused, not found, or something is damaged; 2 bad usage; 3 the outcome is unknown; 4 no \
-            leader or no connection; 5 the output could not be written.
+            You can also set --database, --endpoints, --keep, --keep-days and all options of `run` with environment \
+            variables: FLOTILLA_ followed by the option's name in upper case, as in FLOTILLA_KEEP_DAYS.
+
+            Exit codes: 0 success; 1 rejected, not found, or corrupted data; 2 invalid usage; 3 the outcome is \
+            unknown; 4 no leader or no connection; 5 the output could not be written.
             """,
         version: "\(Release.current)",
         subcommands: [
@@ -48,15 +49,15 @@ struct ArchiverCommand: ParsableCommand {
 
 /// The options that select the archive and the output format.
 struct ArchiveOptions: ParsableArguments {
-    @Option(help: ArgumentHelp("The archive's file.", valueName: "file")) var database: String?
+    @Option(help: ArgumentHelp("The archive file.", valueName: "file")) var database: String?
 
-    @Option(help: ArgumentHelp("How results are written: text or json.", valueName: "format"))
+    @Option(help: ArgumentHelp("The output format: text or json.", valueName: "format"))
     var output: OutputFormat = .text
 
     /// Returns the archive's path, from the option or the environment.
     static func path(_ option: String?, _ settings: ServiceSettings) throws -> String {
         guard let path = try settings.path("database", option) else {
-            throw ServiceSettingError("database", "no file is named")
+            throw ServiceSettingError("database", "no archive file was given")
         }
         // SQLite would take these for a URI, and for a database in memory.
         return path.hasPrefix("file:") || path == ":memory:" ? "./" + path : path

@@ -7,15 +7,16 @@ import Foundation
 struct DiscardedCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "discarded",
-        abstract: "Lists the deleted servers whose data a node still keeps, the last deleted last.",
+        abstract: "Lists the deleted members whose data a node still keeps, in order of deletion.",
         discussion: """
-            It reads the node's data directory, whether the node runs or not. For each server it prints when it was deleted, \
-            its name, the term and the index of the last entry of its log, and the directory that `restore --discarded` \
-            takes. Of a cluster's members choose the one with the highest term, and among these that with the highest index.
+            This command reads the node's data directory, and works whether or not the node is running. For each \
+            member, it prints the time of deletion, the name, the term and index of the last Raft log entry, and the \
+            directory to pass to `restore --discarded`. To restore a cluster, choose the member with the highest term. \
+            If several members have that term, choose the member with the highest index.
             """)
 
     @Argument(help: ArgumentHelp("The node's data directory.", valueName: "directory")) var dataDirectory: String
-    @Option(help: ArgumentHelp("How results are written: text or json.", valueName: "format"))
+    @Option(help: ArgumentHelp("The output format: text or json.", valueName: "format"))
     var output: OutputFormat = .text
 
     private struct View: Encodable {
@@ -39,7 +40,7 @@ struct DiscardedCommand: ControlCommand {
                 server: server.creation.id.description, cluster: server.creation.clusterID.description,
                 term: server.last?.term.rawValue, index: server.last?.index.rawValue, directory: server.path)
         }
-        if found.isEmpty { context.errors.line("\(path) has no deleted server") }
+        if found.isEmpty { context.errors.line("\(path) has no deleted member") }
         if output == .json { return try context.json(found) }
         for server in found {
             let place = server.term.flatMap { term in server.index.map { "term \(term), index \($0)" } } ?? "not whole"

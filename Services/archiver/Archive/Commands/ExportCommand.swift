@@ -6,14 +6,14 @@ import NIOCore
 
 struct ExportCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "export", abstract: "Writes a snapshot into a file, uncompressed.",
+        commandName: "export", abstract: "Writes an archived snapshot to an uncompressed file.",
         discussion: """
-            The file holds the snapshot as a node writes it, and after that the entries that it needs of the log. It appears \
-            under its name only when all of it is there and verified.
+            The file contains the snapshot in the format that nodes use, followed by the Raft log entries that the \
+            snapshot refers to. The file appears under its final name only after it is complete and verified.
             """)
 
-    @Option(help: "The snapshot's number.") var snapshot: Int64
-    @Option(help: "The file; it must not be there.") var to: String
+    @Option(help: "The snapshot's number, as shown by `list`.") var snapshot: Int64
+    @Option(help: "The output file, which must not exist yet.") var to: String
     @OptionGroup var archive: ArchiveOptions
 
     private struct View: Encodable {
@@ -26,7 +26,7 @@ struct ExportCommand: ControlCommand {
         try await archive.withDatabase(context) { database in
             let found = try database.snapshot(snapshot)
             guard !FileManager.default.fileExists(atPath: to) else {
-                throw ControlFailure(ControlFailure.refused, "\(to) is there already")
+                throw ControlFailure(ControlFailure.refused, "\(to) already exists")
             }
             let unfinished = to + ".tmp"
             guard FileManager.default.createFile(atPath: unfinished, contents: nil),

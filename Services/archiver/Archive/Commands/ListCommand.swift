@@ -4,9 +4,10 @@ import Foundation
 
 struct ListCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "list", abstract: "Shows the snapshots in an archive, and how far the logs after them go.")
+        commandName: "list",
+        abstract: "Lists the snapshots in an archive, and how far the archived Raft log extends after each snapshot.")
 
-    @Option(help: "Only clusters of this name.") var cluster: String?
+    @Option(help: "List only the clusters with this name.") var cluster: String?
     @OptionGroup var archive: ArchiveOptions
 
     /// A line of the list.

@@ -5,12 +5,16 @@ import Foundation
 
 struct PruneCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "prune", abstract: "Removes old snapshots from an archive, and the logs before those that stay.",
-        discussion: "The newest snapshot of a cluster always stays; `remove` removes that too. It works on a full disk."
+        commandName: "prune",
+        abstract: "Removes old snapshots from an archive, and the log entries that precede the remaining snapshots.",
+        discussion: """
+            The newest snapshot of each cluster is always kept; use `remove` to delete it. Pruning works even when the \
+            disk is full.
+            """
     )
 
-    @Option(help: "Snapshots of each cluster that stay (default 10).") var keep: String?
-    @Option(help: "How many days one can go back at most (default no limit).") var keepDays: String?
+    @Option(help: "The number of snapshots to keep for each cluster (default 10).") var keep: String?
+    @Option(help: "The maximum number of days of history to keep (default: no limit).") var keepDays: String?
     @OptionGroup var archive: ArchiveOptions
 
     private struct View: Encodable {

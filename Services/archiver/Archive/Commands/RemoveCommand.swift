@@ -5,12 +5,13 @@ struct RemoveCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "remove", abstract: "Removes all snapshots and logs of one cluster from an archive.",
         discussion: """
-            Use it for a cluster that was deleted: nothing else removes its last snapshot. It can't be undone. If the \
-            cluster still runs, an archiver archives it again.
+            Use this command for a deleted cluster, whose last snapshot is otherwise kept forever. The removal can't \
+            be undone. If the cluster is still running, an archiver will archive it again.
             """)
 
     @Option(help: "The name of the cluster.") var cluster: String
-    @Option(help: "Its identity, if several clusters have the name; `list` shows it.") var id: String?
+    @Option(help: "The cluster ID, as shown by `list`. Required if several clusters have the same name.")
+    var id: String?
     @OptionGroup var archive: ArchiveOptions
 
     private struct View: Encodable {

@@ -9,9 +9,11 @@ import Synchronization
 extension RestoreCommand {
     func validateAll() throws {
         guard snapshot == nil, from == nil, id == nil, discarded == nil, cluster == nil else {
-            throw ValidationError("--all excludes --snapshot, --from, --id, --discarded and --cluster")
+            throw ValidationError("--all can't be used with --snapshot, --from, --id, --discarded or --cluster")
         }
-        guard toIndex ?? "latest" == "latest" else { throw ValidationError("--all goes by --to-time, not by an index") }
+        guard toIndex ?? "latest" == "latest" else {
+            throw ValidationError("--all can't be used with --to-index NUMBER; use --to-time")
+        }
         guard try wantedNames()?.isEmpty != true else { throw ValidationError("--clusters names no cluster") }
     }
 
@@ -27,7 +29,7 @@ extension RestoreCommand {
             snapshot.machine == Tree.registryName && names?.contains { $0.description == snapshot.cluster } ?? true
         }
         if hasTrees, !raise {
-            context.note("without --raise, trees go on at their archived revisions. Gateways need --raise")
+            context.note("without --raise, trees continue at their archived revisions. Gateways need --raise")
         }
         let count = Atomic(0)
         let isText = archive.output == .text

@@ -10,43 +10,50 @@ import Foundation
 struct RestoreCommand: ControlCommand {
     static let configuration = CommandConfiguration(
         commandName: "restore",
-        abstract: "Makes new clusters of what is archived, or of what a node has kept of a deleted one.",
+        abstract: "Creates new clusters from an archive, or from the data that a node has kept of a deleted member.",
         discussion: """
-            It begins with a snapshot. With --to-index or --to-time it goes on with the archived log after that, through an \
-            entry or a moment; without --snapshot it begins with the newest snapshot of --from that is not after that. \
-            A moment that the archive does not cover is refused. Everything is verified first. \
-            A cluster that is restored as it was in a snapshot is compared with that.
+            A restore starts from a snapshot. With --to-index or --to-time, it then replays the archived Raft log up \
+            to and including that entry or time. Without --snapshot, it uses the newest snapshot of the --from cluster \
+            that is not later than the target. A time that the archive does not cover is rejected. All data is \
+            verified first. If only a snapshot is restored, the new cluster's state is compared with the snapshot.
 
-            With --discarded it is made of a deleted server, which its node keeps for some days. `flotilla-archiver \
-            discarded` lists these. No archive is needed.
+            With --discarded, the cluster is restored from the files of a deleted member, which a node keeps for 7 \
+            days by default. `flotilla-archiver discarded` lists these members. No archive is needed.
 
-            With --all it restores every cluster that was not deleted, under its name and with its size: its latest state, or \
-            that of --to-time. If it is interrupted or some clusters fail, run it again.
+            With --all, every cluster that was not deleted is restored with its original name and size, to its latest \
+            state or to its state at --to-time. If the command is interrupted or some clusters fail, run it again.
             """)
 
-    @Option(help: "Nodes to connect to (default 127.0.0.1:7401).") var endpoints: String?
-    @Option(help: "The certificate to show to nodes (see 'flotilla certs').") var certsDir: String?
-    @Option(help: "The number of the snapshot to begin with.") var snapshot: Int64?
-    @Option(help: ArgumentHelp("The archived cluster, where no snapshot is named.", valueName: "cluster")) var from:
-        String?
-    @Option(help: "The identity of that cluster, if several have its name; `list` shows it.") var id: String?
-    @Option(help: ArgumentHelp("The directory in which a node keeps a deleted server.", valueName: "directory"))
+    @Option(help: "The nodes to connect to, separated by commas (default 127.0.0.1:7401).") var endpoints: String?
+    @Option(help: "The directory with the certificate for connecting to nodes (see 'flotilla certs').")
+    var certsDir: String?
+    @Option(help: "The number of the snapshot to start from, as shown by `list`.") var snapshot: Int64?
+    @Option(help: ArgumentHelp("The archived cluster to restore, if --snapshot is not given.", valueName: "cluster"))
+    var from: String?
+    @Option(help: "The cluster ID, as shown by `list`. Required if several clusters have the same name.")
+    var id: String?
+    @Option(help: ArgumentHelp("The directory in which a node keeps a deleted member.", valueName: "directory"))
     var discarded: String?
     @Option(help: ArgumentHelp("The last entry to restore, or 'latest'.", valueName: "index")) var toIndex: String?
-    @Option(help: ArgumentHelp("The last moment to restore, as in 2026-11-22T10:15:30Z.", valueName: "time"))
+    @Option(help: ArgumentHelp("The time to restore to, as in 2026-11-22T10:15:30Z.", valueName: "time"))
     var toTime: String?
     @Option(help: "The name of the new cluster.") var cluster: String?
     @Option(
         help:
-            "The nodes that are to have a member, separated by commas. With --all, those to choose from (default all).")
+            "The nodes for the new members, separated by commas. With --all, the nodes to choose from (default all).")
     var members: String?
     @Flag(help: "Restore all clusters.") var all = false
-    @Option(help: "With --all: only these clusters, separated by commas.") var clusters: String?
+    @Option(help: "With --all, restore only these clusters, separated by commas.") var clusters: String?
     @Option(
         help: ArgumentHelp(
-            "A folder with what the copy command has taken, in place of the archive.", valueName: "directory"))
+            "Restore from a directory of files saved by --copy-command, instead of from the archive.",
+            valueName: "directory"))
     var copies: String?
-    @Flag(help: "Raise a tree's revision above all that it may have had. That drops its history. Gateways need it.")
+    @Flag(
+        help: """
+            Advance a tree's revision beyond any revision that it may have had, which discards its history. Required \
+            for clusters that an etcd gateway serves.
+            """)
     var raise = false
     @OptionGroup var archive: ArchiveOptions
 
@@ -61,10 +68,10 @@ struct RestoreCommand: ControlCommand {
 
     func validate() throws {
         guard toIndex == nil || toTime == nil else {
-            throw ValidationError("--to-index and --to-time exclude each other")
+            throw ValidationError("--to-index can't be used with --to-time")
         }
         guard copies == nil || archive.database == nil && discarded == nil else {
-            throw ValidationError("--copies excludes --database and --discarded")
+            throw ValidationError("--copies can't be used with --database or --discarded")
         }
         do {
             if all { try validateAll() } else { try validateOne() }
@@ -81,12 +88,12 @@ struct RestoreCommand: ControlCommand {
     private func validateOne() throws {
         if discarded != nil {
             guard snapshot == nil, from == nil, id == nil else {
-                throw ValidationError("--discarded excludes --snapshot, --from and --id")
+                throw ValidationError("--discarded can't be used with --snapshot, --from or --id")
             }
         } else if snapshot == nil, from == nil {
             throw ValidationError("--snapshot, --from, --discarded or --all is needed")
         }
-        guard clusters == nil else { throw ValidationError("--clusters goes with --all") }
+        guard clusters == nil else { throw ValidationError("--clusters requires --all") }
         guard members != nil else { throw ValidationError("--members is needed") }
         _ = try newName()
     }
@@ -102,13 +109,13 @@ struct RestoreCommand: ControlCommand {
         if let toIndex {
             if toIndex == "latest" { return .latest }
             guard let index = UInt64(toIndex), index > 0, index <= Limits.position else {
-                throw ValidationError("--to-index '\(toIndex)' is no index of an entry")
+                throw ValidationError("--to-index '\(toIndex)' is not a log index")
             }
             return .index(LogIndex(index))
         }
         guard let toTime else { return .snapshot }
         guard let time = TimestampFormat.parse(toTime) else {
-            throw ValidationError("--to-time '\(toTime)' is no time from 1970 to 2261, as in 2026-11-22T10:15:30Z")
+            throw ValidationError("--to-time '\(toTime)' is not a time from 1970 to 2261, as in 2026-11-22T10:15:30Z")
         }
         return .time(time)
     }
@@ -130,9 +137,9 @@ struct RestoreCommand: ControlCommand {
             if files > 0, files % 5_000 == 0 { context.errors.line("\(files) files are read") }
         }
         if let first = folder.foreignFiles.first {
-            context.note("\(folder.foreignFiles.count) files are no copies, and are not used, such as \(first)")
+            context.note("ignoring \(folder.foreignFiles.count) files that are not backup copies, such as \(first)")
         }
-        if toTime != nil { context.note("copies give the last state that they have of that moment or before") }
+        if toTime != nil { context.note("restoring the latest state that the copies contain at or before that time") }
         try await restore(from: folder, context)
     }
 

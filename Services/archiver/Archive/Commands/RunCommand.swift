@@ -11,30 +11,37 @@ import ServiceLifecycle
 
 struct RunCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "run", abstract: "Archives clusters until it is told to stop.")
+        commandName: "run", abstract: "Archives clusters continuously until it is stopped.")
 
-    @Option(help: "Nodes to connect to (default 127.0.0.1:7401).") var endpoints: String?
-    @Option(help: "The certificate to show to nodes, and to whoever opens a page (see 'flotilla certs').")
+    @Option(help: "The nodes to connect to, separated by commas (default 127.0.0.1:7401).") var endpoints: String?
+    @Option(
+        help: "The directory with the certificate for connecting to nodes and serving HTTPS (see 'flotilla certs').")
     var certsDir: String?
-    @Option(help: ArgumentHelp("The archive's file; made where there is none.", valueName: "file")) var database:
-        String?
+    @Option(help: ArgumentHelp("The archive file, which is created if it is missing.", valueName: "file"))
+    var database: String?
     @Option(help: "The clusters to archive, separated by commas (default all).") var clusters: String?
     @Option(
-        help: "Seconds between the copies of a cluster that changes, and between checks for a snapshot (default 300).")
+        help: """
+            Seconds between checks of whether a cluster needs a new snapshot, and between copies of a changing cluster \
+            made with --copy-command (default 300).
+            """)
     var checkInterval: String?
-    @Option(help: "In its place: seconds from one snapshot of a cluster to the next, however little has changed.")
+    @Option(help: "Seconds between snapshots of a cluster, however little it has changed. Replaces --check-interval.")
     var interval: String?
-    @Option(help: "Snapshots of each cluster that stay, at least an interval apart (default 10).") var keep: String?
-    @Option(help: "How many days one can go back at most (default no limit).") var keepDays: String?
-    @Option(help: "zlib's level, from 1, the fastest, to 9, the shortest (default 3).") var level: String?
-    @Flag(help: "Archive snapshots only, and not the logs between them.") var snapshotsOnly = false
-    @Option(help: "A shell command that takes copies of the newest backups away from this machine (default none).")
+    @Option(help: "The number of snapshots to keep for each cluster, at least one interval apart (default 10).")
+    var keep: String?
+    @Option(help: "The maximum number of days of history to keep (default: no limit).") var keepDays: String?
+    @Option(help: "The zlib compression level, from 1 (fastest) to 9 (smallest) (default 3).") var level: String?
+    @Flag(help: "Archive only snapshots, without the Raft log between them.") var snapshotsOnly = false
+    @Option(
+        help: "A shell command that copies each new backup file, $FLOTILLA_COPY_FILE, to another host (default none).")
     var copyCommand: String?
-    @Option(help: "HOST:PORT that serves /metrics and /healthz (default none).") var listen: String?
-    @Option(help: ArgumentHelp("The password that /metrics asks for; any user name will do.", valueName: "file"))
+    @Option(help: "The HOST:PORT on which to serve /metrics and /healthz (default none).") var listen: String?
+    @Option(help: ArgumentHelp("A file with the password for /metrics. Any user name is accepted.", valueName: "file"))
     var webPasswordFile: String?
-    @Option(help: "trace, debug, info, notice, warning, error or critical (default info).") var logLevel: String?
-    @Option(help: "text or json (default text).") var logFormat: String?
+    @Option(help: "The log level: trace, debug, info, notice, warning, error or critical (default info).")
+    var logLevel: String?
+    @Option(help: "The log format: text or json (default text).") var logFormat: String?
 
     func execute(_ context: ControlContext) async throws {
         let settings = ServiceSettings(environment: context.environment)
@@ -99,7 +106,7 @@ struct RunCommand: ControlCommand {
         let fixed = try settings.number("interval", interval, in: 1...31_536_000)
         let checked = try settings.number("check-interval", checkInterval, in: 1...31_536_000)
         guard fixed == nil || checked == nil else {
-            throw ServiceSettingError("check-interval", "it excludes interval")
+            throw ServiceSettingError("check-interval", "it can't be used with interval")
         }
         if let seconds = fixed ?? checked { configuration.interval = .seconds(seconds) }
         configuration.defersSnapshots = fixed == nil

@@ -3,9 +3,10 @@ import FlotillaCommandLine
 
 struct VerifyCommand: ControlCommand {
     static let configuration = CommandConfiguration(
-        commandName: "verify", abstract: "Checks every byte of an archive, and that every snapshot in it decodes.")
+        commandName: "verify",
+        abstract: "Checks an archive for corruption, and checks that every snapshot can be decoded.")
 
-    @Option(help: "Only clusters of this name.") var cluster: String?
+    @Option(help: "Verify only the clusters with this name.") var cluster: String?
     @OptionGroup var archive: ArchiveOptions
 
     private struct View: Encodable {
@@ -35,7 +36,7 @@ struct VerifyCommand: ControlCommand {
                         + "\(findings.problems.count) problems")
             }
             guard findings.problems.isEmpty else {
-                throw ControlFailure(ControlFailure.refused, "the archive is damaged: \(findings.problems[0])")
+                throw ControlFailure(ControlFailure.refused, "the archive is corrupted: \(findings.problems[0])")
             }
         }
     }

@@ -109,7 +109,7 @@ struct CopyFolder: Backups {
     }
 
     func snapshot(_ number: Int64) throws -> ArchivedSnapshot {
-        throw ArchiveError(.invalid, "the snapshots in a folder have no numbers; name one copy with --database")
+        throw ArchiveError(.invalid, "--snapshot can't be used with --copies; select one copy with --database")
     }
 
     func chunk(_ position: Int, of snapshot: ArchivedSnapshot) throws -> Chunk? {

@@ -21,7 +21,7 @@ enum DirectoryLock {
             if errno == EINTR { continue }
             guard errno == EWOULDBLOCK, let end else { break }
             guard .now < end else {
-                throw DatabaseError(resultCode: .SQLITE_BUSY, message: "another process writes in \(directory)")
+                throw DatabaseError(resultCode: .SQLITE_BUSY, message: "another process is writing to \(directory)")
             }
             usleep(5_000)
         }

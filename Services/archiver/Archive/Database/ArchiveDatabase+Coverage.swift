@@ -48,7 +48,7 @@ extension ArchiveDatabase {
                     UInt64(clamping: $0)
                 }
                 guard numbers.count == 3 else {
-                    throw ArchiveError(.damaged, "a row of cluster \(cluster) can't be read; `verify` tells more")
+                    throw ArchiveError(.damaged, "a row of cluster \(cluster) can't be read; run `verify` for details")
                 }
                 let entry = AppliedEntry(index: LogIndex(numbers[0]), term: Term(numbers[1]))
                 return (entry, Date(timeIntervalSince1970: Double(numbers[2]) / 1e9))

@@ -165,7 +165,7 @@ extension ArchiveDatabase {
         }
         let bytes = try chunk.bytes(log.label)
         guard let stretch = try EntryRange.verify(bytes, log.label), stretch == EntryRange(log) else {
-            throw ArchiveError(.damaged, "\(log.label): its bytes hold other entries")
+            throw ArchiveError(.damaged, "\(log.label): the stored data contains different entries")
         }
         return bytes
     }

@@ -120,7 +120,9 @@ extension ArchiveDatabase {
                 guard let id = Int64.fromDatabaseValue(row["id"]),
                     let archivedAt = Int64.fromDatabaseValue(row["archivedAt"]),
                     let beginsLog = Bool.fromDatabaseValue(row["beginsLog"])
-                else { throw ArchiveError(.damaged, "a snapshot has columns that can't be read; `verify` tells more") }
+                else {
+                    throw ArchiveError(.damaged, "a snapshot has columns that can't be read; run `verify` for details")
+                }
                 return Retention.Candidate(id: id, archivedAt: archivedAt, beginsLog: beginsLog)
             }
         }

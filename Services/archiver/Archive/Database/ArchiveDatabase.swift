@@ -137,7 +137,7 @@ package struct ArchiveDatabase: Sendable {
             try pool.read { db in
                 try checkIdentity(db, path)
                 guard try !migrator.hasBeenSuperseded(db) else {
-                    throw ArchiveError(.notAnArchive, "\(path) was made by a newer program")
+                    throw ArchiveError(.notAnArchive, "\(path) was written by a newer release")
                 }
                 guard try allowingUnfinished || migrator.hasCompletedMigrations(db) else {
                     throw ArchiveError(
@@ -156,7 +156,7 @@ package struct ArchiveDatabase: Sendable {
         // The migrator creates its own table first, and the process may have been killed right after that.
         let others = try Int.fetchOne(db, sql: "SELECT count(*) FROM sqlite_master WHERE tbl_name <> 'grdb_migrations'")
         guard try identity == 0 && others == 0 && migrator.appliedIdentifiers(db).isEmpty else {
-            throw ArchiveError(.notAnArchive, "\(path) is a database of something else")
+            throw ArchiveError(.notAnArchive, "\(path) is an SQLite database, but not an archive")
         }
     }
 

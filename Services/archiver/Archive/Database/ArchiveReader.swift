@@ -32,7 +32,7 @@ struct ArchiveReader {
         guard position == snapshot.chunks, Int64(check.checksum) == snapshot.checksum,
             Int64(check.entryBytes) == snapshot.entryBytes, Int64(check.entryCount) == snapshot.entryCount
         else {
-            throw ArchiveError(.damaged, "\(snapshot.label): its pieces are not those that it was archived with")
+            throw ArchiveError(.damaged, "\(snapshot.label): its chunks do not match those that were archived")
         }
         guard try snapshot.computedRowChecksum() == snapshot.rowChecksum else {
             throw ArchiveError(.damaged, "\(snapshot.label): the checksum of its row does not match")
@@ -50,7 +50,7 @@ struct ArchiveReader {
             own.machineVersion == snapshot.machineVersion, own.name == snapshot.name, own.time == snapshot.time,
             own.members == snapshot.members, own.configurationIndex == snapshot.configurationIndex
         else {
-            throw ArchiveError(.damaged, "\(snapshot.label): what the database says of it is not what it says itself")
+            throw ArchiveError(.damaged, "\(snapshot.label): its metadata does not match its database row")
         }
     }
 }

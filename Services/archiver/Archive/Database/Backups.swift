@@ -36,7 +36,8 @@ extension Backups {
         }
         guard !all.isEmpty else {
             throw ArchiveError(
-                .notFound, "the archive has no snapshot of \(name)\(identity.map { " with the identity \($0)" } ?? "")")
+                .notFound,
+                "the archive has no snapshot of \(name)\(identity.map { " with the cluster ID \($0)" } ?? "")")
         }
         guard newest.count == 1 else {
             throw ArchiveError(

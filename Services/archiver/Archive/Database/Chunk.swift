@@ -42,7 +42,7 @@ struct Chunk: Sendable {
     /// - Throws: `ArchiveError` with `damaged`.
     func bytes(_ place: @autoclosure () -> String) throws(ArchiveError) -> ByteBuffer {
         guard rawBytes >= 0, rawBytes <= Self.rawBytesMax else {
-            throw ArchiveError(.damaged, "\(place()): a piece of \(rawBytes) bytes can't be")
+            throw ArchiveError(.damaged, "\(place()): invalid chunk size of \(rawBytes) bytes")
         }
         let bytes: ByteBuffer
         do { bytes = try Zlib.decompress(data, count: rawBytes) } catch {

@@ -43,8 +43,10 @@ struct DiskReserve: Sendable {
         guard free >= needed else {
             throw ArchiveError(
                 .full,
-                "the disk of \(database) is full: \(needed) bytes are needed, \(free) are free. Make room, or run "
-                    + "`flotilla-archiver prune`")
+                """
+                the disk of \(database) is full: \(needed) bytes are needed, \(free) are free. Free disk space, or run \
+                `flotilla-archiver prune`
+                """)
         }
     }
 

@@ -44,7 +44,7 @@ enum Zlib {
         guard status == Z_OK, bytes.count == count, used == compressed.count else {
             throw Failure(
                 description: status == Z_OK
-                    ? "the compressed bytes hold other than \(count) bytes" : "zlib refuses the bytes: error \(status)")
+                    ? "the data does not decompress to \(count) bytes" : "zlib can't decompress: error \(status)")
         }
         return ByteBuffer(bytes: bytes)
     }

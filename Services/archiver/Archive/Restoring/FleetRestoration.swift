@@ -80,7 +80,9 @@ struct FleetRestoration: Sendable {
             let silent = list.silent.map { $0.name?.description ?? $0.address.description }.joined(separator: ", ")
             throw FlotillaError(
                 .unreachable,
-                "nothing was restored: no answer from \(silent). Start all nodes, or name those to use with --members")
+                """
+                nothing was restored: no response from \(silent). Start all nodes, or name those to use with --members
+                """)
         }
         let roster = try await client.roster(timeout: Self.patience)
         let active = list.nodes.filter { roster?.currentDisk(of: $0)?.mark ?? .active == .active }.sorted()
@@ -98,7 +100,7 @@ struct FleetRestoration: Sendable {
         let archived = try Dictionary(grouping: snapshots, by: \.clusterID).sorted { $0.key < $1.key }.map {
             text, own in
             guard let id = ClusterID(text), let newest = own.max(by: { $1.isLater(than: $0) }) else {
-                throw ArchiveError(.damaged, "'\(text)' is no identity of a cluster; `verify` tells more")
+                throw ArchiveError(.damaged, "'\(text)' is not a cluster ID; run `verify` for details")
             }
             return RestoreChoice.Archived(
                 id: id, begins: own.map(\.time).min() ?? newest.time,
@@ -192,8 +194,10 @@ struct FleetRestoration: Sendable {
         let commands = servers.map { "`flotilla server delete \($0.id)`" }.joined(separator: ", ")
         throw FlotillaError(
             .noLeader,
-            "it was restored before, and has no leader without \(absent.id.node). Start that node. If it is gone for good, run "
-                + "\(commands), and restore again")
+            """
+            it was restored before, and has no leader without \(absent.id.node). Start that node. If it has failed \
+            permanently, run \(commands), and restore again
+            """)
     }
 
     private func finish(

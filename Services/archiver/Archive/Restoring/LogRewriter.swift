@@ -36,8 +36,10 @@ struct LogRewriter {
             guard header.index != last.index || header.term == last.term else {
                 throw ArchiveError(
                     .different,
-                    "entry \(header.index) is of term \(header.term) in the archived log, and of term \(last.term) in the "
-                        + "snapshot: the cluster has lost what was committed. Begin with a later snapshot")
+                    """
+                    entry \(header.index) is of term \(header.term) in the archived log, and of term \(last.term) in \
+                    the snapshot: the cluster has lost committed entries. Begin with a later snapshot
+                    """)
             }
             if header.index <= last.index { continue }
             guard header.index == last.index.next, header.term >= last.term else {

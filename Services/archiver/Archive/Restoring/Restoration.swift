@@ -82,8 +82,9 @@ struct Restoration {
             throw RestoreFailure(
                 cause: error,
                 advice: """
-                    \(place.id) stays. It has all data, but may lack its vote. If `flotilla cluster list` shows a leader of \
-                    \(name), \(members.advice(toAdd: nodes.dropFirst())). If not, \(advice(toDelete: place))
+                    \(place.id) was kept. It has all data, but may not be a voter yet. If `flotilla cluster list` \
+                    shows a leader of \(name), \(members.advice(toAdd: nodes.dropFirst())). If not, \
+                    \(advice(toDelete: place))
                     """)
         }
         return (rewriter.lastOfOld, rewriter.last.time)
@@ -111,8 +112,8 @@ struct Restoration {
             return RestoreFailure(
                 cause: cause,
                 advice: """
-                    \(place.id) may be left with a part of the data, and can't be deleted now (\(error)). It serves nobody. \
-                    When its node answers, \(advice(toDelete: place))
+                    \(place.id) may be left with a part of the data, and can't be deleted now (\(error)). It serves no \
+                    clients. When its node is reachable, \(advice(toDelete: place))
                     """)
         }
     }
@@ -227,7 +228,7 @@ struct Restoration {
             }
         }
         guard upload.isTaken else {
-            throw ArchiveError(.different, "\(place.id) wants more than \(source.label)")
+            throw ArchiveError(.different, "\(place.id) expects more data than \(source.label) contains")
         }
     }
 
@@ -242,7 +243,7 @@ struct Restoration {
         }
         guard next == part.next || next == nil else {
             throw FlotillaError(
-                .busy, "\(place.id) has dropped what had come of the snapshot; its disk may be full")
+                .busy, "\(place.id) has discarded the partly received snapshot; its disk may be full")
         }
         upload.isTaken = next == nil
     }

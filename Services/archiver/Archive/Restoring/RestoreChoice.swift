@@ -68,7 +68,10 @@ enum RestoreChoice: Equatable {
         }
         // Older snapshots may have been pruned.
         return .fail(
-            "its oldest snapshot is of \(TimestampFormat.text(later)). If it was created after the moment, nothing is missing"
+            """
+            its oldest snapshot is from \(TimestampFormat.text(later)). If it was created after the requested time, \
+            nothing is missing
+            """
         )
     }
 
@@ -85,7 +88,7 @@ enum RestoreChoice: Equatable {
                 return .finish(source.id, holder: holder.id)
             }
             if !isCurrent {
-                return .blocked(source.id, "it was restored to another moment. To replace it, \(replacing)")
+                return .blocked(source.id, "it was restored to a different point in time. To replace it, \(replacing)")
             }
         } else if let lost = living.first(where: { $0.id != holder.id }) {
             return .blocked(
@@ -96,11 +99,13 @@ enum RestoreChoice: Equatable {
         guard holder.hasLeader else {
             return .blocked(
                 holder.id,
-                "the nodes still have servers of it, but no leader. Repair it, or delete these with `flotilla server "
-                    + "delete`, and restore again")
+                """
+                the nodes still have members of it, but no leader. Repair it, or delete the members with `flotilla \
+                server delete`, and restore again
+                """)
         }
         return isCurrent
             ? .leaveOut("it still runs")
-            : .blocked(holder.id, "it still runs. To take it back to that moment, \(replacing)")
+            : .blocked(holder.id, "it still runs. To restore it to that point in time, \(replacing)")
     }
 }

@@ -75,7 +75,7 @@ struct RestorePlan {
                     "\(snapshot.label) (\(snapshot.clusterID)) is not of the cluster that --from or --id names")
             }
             guard target.reaches(snapshot) else {
-                throw ArchiveError(.invalid, "\(snapshot.label) is later than what is to be restored")
+                throw ArchiveError(.invalid, "\(snapshot.label) is later than the requested entry or time")
             }
             return snapshot
         }
@@ -149,7 +149,7 @@ struct RestorePlan {
             // A snapshot can be archived before the log that leads to it. Only a log that goes on later shows a gap.
             let hasGap = logs.contains { $0.firstIndex > last }
             let outlook = hasGap ? "" : ". So far \(coverage), and a running archiver may still add them"
-            throw missing(last, next.index, ", and some may be of that moment or before\(outlook)")
+            throw missing(last, next.index, ", and some may be from the requested time or earlier\(outlook)")
         }
         return wanted
     }

@@ -23,14 +23,17 @@ struct RestoreSite: Sendable {
                 (nodes[name], zones[name]) = (overview.node, overview.zone)
                 peers[name] = Set(overview.peers.map(\.name) + [name])
             } catch let error as FlotillaError {
-                throw FlotillaError(error.code, "nothing was restored: node \(name) does not answer: \(error.message)")
+                throw FlotillaError(error.code, "nothing was restored: node \(name) does not respond: \(error.message)")
             }
         }
         for leader in leaders {
             guard let stranger = names.first(where: { peers[leader]?.contains($0) != true }) else { continue }
             throw FlotillaError(
                 .unreachable,
-                "nothing was restored: node \(leader) does not know node \(stranger); see in their logs why they are apart"
+                """
+                nothing was restored: node \(leader) does not know node \(stranger); their log output says why they \
+                are not connected
+                """
             )
         }
         let roster = try await client.roster(timeout: .seconds(10))

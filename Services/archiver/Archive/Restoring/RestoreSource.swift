@@ -77,8 +77,10 @@ struct DiscardedSource: RestoreSource {
         if let lack = server.lack, target == nil {
             throw ArchiveError(
                 .damaged,
-                "what \(server.creation.id) had is not whole: \(lack). Entries through \(server.lastIndex) are there; restore these "
-                    + "with --to-index \(server.lastIndex)")
+                """
+                the data of \(server.creation.id) is incomplete: \(lack). Entries through \(server.lastIndex) are \
+                available; restore them with --to-index \(server.lastIndex)
+                """)
         }
         if let snapshot = server.snapshot, case .index(let index)? = target, index < snapshot.index {
             throw ArchiveError(
@@ -108,7 +110,7 @@ struct DiscardedSource: RestoreSource {
         var offset: UInt64 = 0
         while offset < file.bytes {
             let bytes = try await server.bytes(of: file, at: offset)
-            guard bytes.readableBytes > 0 else { throw ArchiveError(.damaged, "\(file.path) is cut off") }
+            guard bytes.readableBytes > 0 else { throw ArchiveError(.damaged, "\(file.path) is truncated") }
             offset += UInt64(bytes.readableBytes)
             try check.take(file: bytes)
             try await body(.file(bytes: bytes, length: file.bytes), &check)
@@ -140,8 +142,10 @@ struct DiscardedSource: RestoreSource {
         if let snapshot = server.snapshot, try await server.time(of: snapshot) > moment {
             throw ArchiveError(
                 .notFound,
-                "\(server.creation.id) had a snapshot through entry \(snapshot.index), which is later than that moment, and "
-                    + "nothing before that")
+                """
+                \(server.creation.id) had a snapshot through entry \(snapshot.index), which is later than the \
+                requested time, and nothing before that
+                """)
         }
         var check = RestoreTimeCheck(moment)
         var last: UInt64 = 0
@@ -152,8 +156,10 @@ struct DiscardedSource: RestoreSource {
         if let lack = server.lack, last <= moment {
             throw ArchiveError(
                 .notFound,
-                "what \(server.creation.id) had is not whole: \(lack). What is missing may be of that moment or before; restore "
-                    + "what is there with --to-index \(server.lastIndex)")
+                """
+                the data of \(server.creation.id) is incomplete: \(lack). The missing entries may be from the \
+                requested time or earlier; restore the available entries with --to-index \(server.lastIndex)
+                """)
         }
         try check.finish(name)
     }

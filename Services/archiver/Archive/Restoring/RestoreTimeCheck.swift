@@ -73,8 +73,8 @@ struct RestoreTimeCheck {
         throw ArchiveError(
             .invalid,
             """
-            the times of entries can't tell through which one \(name) went at that moment, since \(cause): it was one \
-            from \(run.first.previous) to \(last). Name the one to restore to with --to-index in place of --to-time
+            the timestamps do not show which entry \(name) had reached at that time, since \(cause): it was an entry \
+            from \(run.first.previous) to \(last). Choose the entry with --to-index instead of --to-time
             """)
     }
 }

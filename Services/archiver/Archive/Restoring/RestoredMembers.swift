@@ -33,14 +33,15 @@ struct RestoredMembers {
                 if voters.count >= nodes.count { return voters }
                 missing = nodes.filter { !voters.contains($0) }.prefix(nodes.count - voters.count)
             }
-            throw FlotillaError(.clusterChangeNotPermitted, "somebody else keeps changing the members of \(name)")
+            throw FlotillaError(
+                .clusterChangeNotPermitted, "another client or node keeps changing the members of \(name)")
         } catch {
             let done = voters.map(\.description).joined(separator: ", ")
             let rest = missing.isEmpty ? "check that it has \(nodes.count) voters" : advice(toAdd: missing)
             throw RestoreFailure(
                 cause: error,
                 advice: """
-                    Cluster \(name) stays. It has all data, and voters on \(done). Don't restore it again. See \
+                    Cluster \(name) was kept. It has all data, and voters on \(done). Don't restore it again. See \
                     `flotilla member list --cluster \(name)`, and \(rest).
                     """)
         }

@@ -21,7 +21,7 @@ struct EntryRange: Equatable, Sendable {
         while let (header, _) = try EntryReading.next(&rest, place()) {
             guard header.index.rawValue <= Limits.position, header.term.rawValue <= Limits.position,
                 header.time <= Int64.max
-            else { throw ArchiveError(.damaged, "\(place()): no cluster has an entry \(header.index)") }
+            else { throw ArchiveError(.damaged, "\(place()): invalid entry index \(header.index)") }
             guard var now = stretch else {
                 stretch = EntryRange(
                     first: header.index, firstTerm: header.term, firstTime: header.time, last: header.index,
@@ -56,9 +56,9 @@ enum EntryReading {
             header = try rest.withUnsafeReadableBytes { bytes throws(EntryHeader.Damage) in
                 try EntryHeader.verify(bytes)
             }
-        } catch { throw ArchiveError(.damaged, "\(place()): an entry is damaged: \(error)") }
+        } catch { throw ArchiveError(.damaged, "\(place()): an entry is corrupted: \(error)") }
         guard let bytes = rest.readSlice(length: header.entryLength) else {
-            throw ArchiveError(.damaged, "\(place()): entry \(header.index) is cut off")
+            throw ArchiveError(.damaged, "\(place()): entry \(header.index) is truncated")
         }
         return (header, bytes)
     }

@@ -105,11 +105,14 @@ struct SnapshotVerifier {
     ///
     /// - Throws: `ArchiveError` with `damaged` when something is missing.
     mutating func finish() throws(ArchiveError) -> SnapshotMetadata {
-        guard isFileWhole, let metadata else { throw ArchiveError(.damaged, "\(label): its file is not whole") }
+        guard isFileWhole, let metadata else { throw ArchiveError(.damaged, "\(label): its file is incomplete") }
         guard entries == decoder.live else {
             throw ArchiveError(
                 .damaged,
-                "\(label): \(entries.count) entries are there, its file names \(decoder.live.count), or others")
+                """
+                \(label): the \(entries.count) stored entries do not match the \(decoder.live.count) that the snapshot \
+                refers to
+                """)
         }
         state.live = entries
         return metadata

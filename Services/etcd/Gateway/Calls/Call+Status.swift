@@ -61,7 +61,8 @@ extension Call {
         case .get: break
         case .deactivate: try caller.require(.write)
         case .activate:
-            throw EtcdError(.unimplemented, "action: alarms can't be set. NOSPACE is on while there is no room")
+            throw EtcdError(
+                .unimplemented, "action: alarms can't be set. NOSPACE is active while the store is out of space")
         case .UNRECOGNIZED(let number): throw EtcdError.unknown(number, for: "action")
         }
         let reply = try await link.ask(.status).answer
@@ -80,7 +81,10 @@ extension Call {
             guard .now < deadline else {
                 throw EtcdError(
                     .failedPrecondition,
-                    "the store is still full: delete keys and compact, or raise its size with 'flotilla limits'. NOSPACE then ends by itself"
+                    """
+                    the store is still full: delete keys and compact, or increase its size limit with 'flotilla \
+                    limits'. NOSPACE then clears automatically
+                    """
                 )
             }
             // The tree sends no event when it has room again.

@@ -105,14 +105,17 @@ final class Method: Sendable {
         ),
         ("/etcdserverpb.Cluster/", "cluster/member/", "change members with 'flotilla member'"),
         ("/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot", "make backups with 'flotilla-archiver'"),
-        ("/etcdserverpb.Maintenance/Hash", "maintenance/hash", "members compare themselves; see 'flotilla overview'"),
+        (
+            "/etcdserverpb.Maintenance/Hash", "maintenance/hash",
+            "members compare their states automatically; see 'flotilla overview'"
+        ),
         ("/etcdserverpb.Maintenance/MoveLeader", "maintenance/transfer", "use 'flotilla transfer-leadership'"),
         ("/etcdserverpb.Maintenance/Downgrade", "maintenance/downgrade", "see 'flotilla upgrade'"),
     ]
 
     static func at(grpcPath path: String) throws -> Method {
         if let method = byName[path] { return method }
-        throw missing(path, replacements.first { path.hasPrefix($0.grpc) }?.advice ?? "it does not know this call")
+        throw missing(path, replacements.first { path.hasPrefix($0.grpc) }?.advice ?? "unknown method")
     }
 
     /// - Returns: `nil` if etcd has no such path either.

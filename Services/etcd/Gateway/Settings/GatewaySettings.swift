@@ -71,7 +71,8 @@ struct GatewaySettings: Sendable {
         let members = try MemberSetting(source.list("members", flags.members), scheme: clients.scheme)
         if let own = try members.own(named: name, at: advertised ?? ClientURL(scheme: clients.scheme, mainAddress)) {
             if let advertised, advertised != own.url {
-                throw ServiceSettingError("advertise-client-url", "members has \(own.url) for this gateway")
+                throw ServiceSettingError(
+                    "advertise-client-url", "it must match \(own.url), this gateway's URL in members")
             }
             (name, advertised) = (own.name, own.url)
         }

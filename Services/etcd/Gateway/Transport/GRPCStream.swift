@@ -54,7 +54,7 @@ final class GRPCStream {
 
     /// - Returns: the request, unless this is a streaming call.
     func receiveEnd() throws -> Encoded? {
-        guard partial == nil else { throw EtcdError(.invalidArgument, "the request is cut off") }
+        guard partial == nil else { throw EtcdError(.invalidArgument, "the request is truncated") }
         guard requests != nil || request != nil else { throw EtcdError.noRequest }
         requests?.finish()
         return request.take()

@@ -35,7 +35,7 @@ enum JSONRequest {
             }
         }
         guard body[start...].allSatisfy(" \t\r\n".utf8.contains) else {
-            throw EtcdError(.invalidArgument, "the body has no whole JSON object from byte \(start) on")
+            throw EtcdError(.invalidArgument, "the body has no complete JSON object from byte \(start) on")
         }
         return objects.isEmpty ? [Array("{}".utf8)] : objects
     }
