@@ -10,7 +10,8 @@ import Testing
 struct VectorTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
     private static let folder = root.appendingPathComponent("Vectors/wire")
-    private static let page = root.deletingLastPathComponent().appendingPathComponent("docs/client-protocol.md")
+    private static let page = root.deletingLastPathComponent()
+        .appendingPathComponent("docs/internals/client-protocol.md")
     private static let isWriting = ProcessInfo.processInfo.environment["FLOTILLA_WRITE_VECTORS"] == "1"
 
     private func file(of sample: Sample) -> URL { Self.folder.appendingPathComponent(sample.name + ".hex") }
