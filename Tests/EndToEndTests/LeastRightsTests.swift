@@ -1,14 +1,15 @@
 import Foundation
 import Testing
 
-/// Each command works with the right that docs/security.md names for it, and needs no other.
+/// Each command works with the permission that docs/reference/security.md names for it, and needs no other.
 @Suite(.serialized, .withoutCertificates("its fleets have certificates of their own"))
 struct LeastRightsTests {
-    /// The table of docs/security.md: for each command a client, such as `read` or `admin-all`.
+    /// The table of docs/reference/security.md: for each command a client, such as `read` or `admin-all`.
     private let clients: [String: String]
 
     init() throws {
-        let page = try String(contentsOf: Binaries.repository.appending(path: "docs/security.md"), encoding: .utf8)
+        let file = Binaries.repository.appending(path: "docs/reference/security.md")
+        let page = try String(contentsOf: file, encoding: .utf8)
         let rows = page.matches(of: /\n\| `(\w+)` on (the cluster|`\*`) \| (.*) \|/)
         clients = Dictionary(
             uniqueKeysWithValues: rows.flatMap { row in
