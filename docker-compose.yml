@@ -1,35 +1,39 @@
-# A fleet of three nodes with its archiver, its exporter, Prometheus and Grafana. docs/deployment.md tells about it.
+# Three nodes, the archiver, the exporter, Prometheus and Grafana on one host. See docs/operate/compose.md.
 #
 #   docker compose up -d --build
-#   docker compose exec n1 flotilla cluster start kv --machine kv --members n1,n2,n3
-#   docker compose --profile etcd up -d    # also the gateway for etcd's clients (docs/etcd.md)
+#   for node in n1 n2 n3; do docker compose exec n1 flotilla node ready "$node" --wait; done
+#   docker compose exec n1 flotilla cluster start kv --machine kv
+#   docker compose --profile etcd up -d    # adds the etcd gateway (docs/build/etcd.md)
 #   docker compose --profile etcd down     # without the profile, `down` leaves the gateway running
 #
-# Nodes encrypt what they say to each other. They still take connections without certificates, which may do everything, and
-# pages are plain HTTP: every port is published on 127.0.0.1 only, unless FLOTILLA_BIND names another address. To have
-# everything encrypted and nobody let in without a certificate, add ops/docker/encrypted.yml. Only then do nodes refuse
-# what ops/rights/access does not allow.
+# Traffic between nodes is encrypted, but clients without a certificate have full access, and the web interfaces use
+# plain HTTP. Ports are therefore published only on 127.0.0.1 by default. Add ops/docker/encrypted.yml to require client
+# certificates and to enforce the permissions in ops/rights/access.
 #
-# What the environment may set:
+# Environment variables, with their defaults in parentheses:
 #
-# FLOTILLA_IMAGE, PROMETHEUS_IMAGE, GRAFANA_IMAGE      images
-# FLOTILLA_BIND             address on which ports are published       (127.0.0.1)
-# FLOTILLA_ADVERTISE_HOST   address of this machine that clients outside of the containers reach; they are sent to it
-#                           (names of the containers, which only containers know)
-# FLOTILLA_N1_PORT, FLOTILLA_N2_PORT, FLOTILLA_N3_PORT  ports of the nodes, the same inside and outside (7401 to 7403)
-# FLOTILLA_EXPORTER_PORT, FLOTILLA_ARCHIVER_PORT, PROMETHEUS_PORT, GRAFANA_PORT   (9464, 9465, 9090, 3000)
-# FLOTILLA_ETCD_PORT        port of the gateway, the same inside and outside                            (2379)
-# FLOTILLA_NEVER_CREATE     true for a gateway that never starts an empty store                         (false)
-# FLOTILLA_MEMORY_MAX_BYTES memory of each node and of the gateway; empty for no limit                  (4294967296)
-# FLOTILLA_TLS              accept, or off for nodes that encrypt nothing                               (accept)
-# FLOTILLA_INTERVAL, FLOTILLA_KEEP                      seconds between two snapshots, snapshots kept (as needed, 10)
-# FLOTILLA_LOG_LEVEL, FLOTILLA_LOG_FORMAT               (info, text)
-# FLOTILLA_DETAILS          clusters of which the exporter tells about single servers, a pattern (none)
+# FLOTILLA_IMAGE, PROMETHEUS_IMAGE, GRAFANA_IMAGE
+#                            container images
+# FLOTILLA_BIND              host address on which ports are published (127.0.0.1)
+# FLOTILLA_ADVERTISE_HOST    host address that nodes and the gateway advertise to clients (the container names)
+# FLOTILLA_N1_PORT, FLOTILLA_N2_PORT, FLOTILLA_N3_PORT
+#                            node ports, both in the containers and on the host (7401, 7402, 7403)
+# FLOTILLA_EXPORTER_PORT, FLOTILLA_ARCHIVER_PORT, PROMETHEUS_PORT, GRAFANA_PORT
+#                            HTTP ports on the host (9464, 9465, 9090, 3000)
+# FLOTILLA_ETCD_PORT         gateway port, both in the container and on the host (2379)
+# FLOTILLA_NEVER_CREATE      true prevents the gateway from creating an empty store (false)
+# FLOTILLA_MEMORY_MAX_BYTES  memory limit of each node and of the gateway; empty means no limit (4294967296)
+# FLOTILLA_TLS               accept, or off to disable encryption (accept)
+# FLOTILLA_INTERVAL          seconds between the archiver's snapshots (as needed)
+# FLOTILLA_KEEP              number of snapshots that the archiver keeps per cluster (10)
+# FLOTILLA_LOG_LEVEL         log level (info)
+# FLOTILLA_LOG_FORMAT        text or json (text)
+# FLOTILLA_DETAILS           pattern of cluster names for which the exporter reports per-member metrics (none)
 
 x-container: &container
   image: ${FLOTILLA_IMAGE:-flotilla:latest}
   restart: unless-stopped
-  # Collects the children of health checks that were killed for taking too long.
+  # Reaps the child processes of health checks that timed out.
   init: true
   user: "7400:7400"
   read_only: true
@@ -38,7 +42,7 @@ x-container: &container
   security_opt: ["no-new-privileges:true"]
   stop_grace_period: 30s
 
-# Only `certs` builds or pulls the image. Builds of one name that run side by side fail.
+# Only the `certs` service builds or pulls the image, because parallel builds of the same tag fail.
 x-flotilla: &flotilla
   <<: *container
   pull_policy: never
@@ -46,7 +50,7 @@ x-flotilla: &flotilla
 x-node-command: &node-command
   - sh
   - -c
-  # A node that is made anew before `certs` has ever run, as by `up --no-deps n1`, goes on without certificates.
+  # A node that is re-created before `certs` has ever run, for example by `up --no-deps n1`, starts without TLS.
   - |
     if [ -e /etc/flotilla/certs/tls.crt ]; then
       export FLOTILLA_CERTS_DIR=/etc/flotilla/certs
@@ -64,20 +68,20 @@ x-node: &node
   FLOTILLA_PEERS: n1=n1:${FLOTILLA_N1_PORT:-7401},n2=n2:${FLOTILLA_N2_PORT:-7402},n3=n3:${FLOTILLA_N3_PORT:-7403}
   FLOTILLA_LOG_LEVEL: ${FLOTILLA_LOG_LEVEL:-info}
   FLOTILLA_LOG_FORMAT: ${FLOTILLA_LOG_FORMAT:-text}
-  # For the command line in the container.
+  # Used by the `flotilla` command inside the container.
   FLOTILLA_ENDPOINTS: &endpoints n1:${FLOTILLA_N1_PORT:-7401},n2:${FLOTILLA_N2_PORT:-7402},n3:${FLOTILLA_N3_PORT:-7403}
 
 x-health: &health
   interval: 5s
   timeout: 5s
   retries: 6
-  # A node is healthy once it has read its log, and has caught up in all clusters that count on it.
+  # A node becomes healthy only after it has replayed its write-ahead log and its members have caught up.
   start_period: 1h
 
 services:
-  # Makes the certificates, puts each into a volume of its own, and ends. Whoever has the authority's volume has all keys
-  # and can make more: no other service has it. Where no certificates can be made, as with an image from before there were
-  # any, the nodes run without.
+  # Creates the certificates, copies each certificate to its own volume, and exits. No other service mounts the
+  # `authority` volume, which holds all private keys. If the image cannot create certificates (release 0.1), the nodes
+  # run without TLS.
   certs:
     <<: *container
     build:
@@ -167,7 +171,7 @@ services:
       FLOTILLA_LOG_FORMAT: ${FLOTILLA_LOG_FORMAT:-text}
     ports: ["${FLOTILLA_BIND:-127.0.0.1}:${FLOTILLA_ARCHIVER_PORT:-9465}:9465"]
     volumes: ["archive:/var/lib/flotilla"]
-    # These don't wait until the nodes are ready, since a repair needs them.
+    # Do not wait for healthy nodes, because these services are needed during a recovery.
     depends_on: &nodes [n1, n2, n3]
     healthcheck:
       <<: *health
@@ -181,7 +185,7 @@ services:
       FLOTILLA_LISTEN: 0.0.0.0:9464
       FLOTILLA_DETAILS:
     ports: ["${FLOTILLA_BIND:-127.0.0.1}:${FLOTILLA_EXPORTER_PORT:-9464}:9464"]
-    # It keeps nothing; this only covers the volume that the image declares.
+    # The exporter stores no data. The second tmpfs prevents Docker from creating an anonymous volume.
     tmpfs: ["/tmp", "/var/lib/flotilla"]
     depends_on: *nodes
     healthcheck:
@@ -239,7 +243,7 @@ services:
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     environment:
-      # Everybody may look and nobody may change: the dashboards are files, and there is no password to keep.
+      # Anonymous, read-only access. The dashboards are provisioned from files, so no admin account is needed.
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_AUTH_ANONYMOUS_ORG_ROLE: Viewer
       GF_AUTH_BASIC_ENABLED: "false"
@@ -256,13 +260,13 @@ services:
     depends_on: [prometheus]
 
 volumes:
-  # Each node's write-ahead log, segments and snapshots. A node belongs to its volume for good.
+  # The nodes' data directories. Each node must always use the same volume.
   n1: {}
   n2: {}
   n3: {}
-  # The key with which certificates are made, and all that were made.
+  # The CA's private key, and all issued certificates with their private keys.
   authority: {}
-  # One certificate with its key each.
+  # Each of these volumes holds one certificate and its private key.
   certs-n1: {}
   certs-n2: {}
   certs-n3: {}
@@ -270,11 +274,11 @@ volumes:
   certs-exporter: {}
   certs-etcd: {}
   certs-ops: {}
-  # The authority's certificate without a key, for Prometheus.
+  # The CA certificate without its private key, for Prometheus.
   certs-ca: {}
   # The archiver's database.
   archive: {}
-  # Fifteen days of measurements.
+  # Metrics for the last 15 days.
   prometheus: {}
-  # Grafana's own database; nothing in it is needed.
+  # Grafana's internal database, which is safe to delete.
   grafana: {}

@@ -1,16 +1,16 @@
-# Has everything of docker-compose.yml encrypted: nodes let in nobody without a certificate, each client may do only what
-# ops/rights/access says, and the pages of archiver and exporter are HTTPS.
+# Overrides docker-compose.yml so that nodes require client certificates and enforce ops/rights/access. The archiver and
+# the exporter serve HTTPS, but Prometheus and Grafana still use plain HTTP. See docs/operate/compose.md.
 #
 #   docker compose -f docker-compose.yml -f ops/docker/encrypted.yml up -d --build
 #
-# Or name both files in .env, and all commands stay short: COMPOSE_FILE=docker-compose.yml:ops/docker/encrypted.yml
+# Every Compose command needs both files, unless .env contains COMPOSE_FILE=docker-compose.yml:ops/docker/encrypted.yml
 #
-# For clients outside of the containers, take the certificate of `ops`:
+# To use the command line on the host, copy the operator's certificate:
 #
 #   docker compose cp certs:/srv/certs/ops ops-certs
 #   flotilla --certs-dir ops-certs --endpoints 127.0.0.1:7401,127.0.0.1:7402,127.0.0.1:7403 overview
 #
-# FLOTILLA_TLS   accept, while there still are clients without certificates (require)
+# Set FLOTILLA_TLS to accept while some clients still have no certificate. The default is require.
 
 x-node: &node
   command: [flotilla-node]
@@ -41,9 +41,8 @@ services:
       FLOTILLA_ADVERTISE_CLIENT_URL: https://${FLOTILLA_ADVERTISE_HOST:-etcd}:${FLOTILLA_ETCD_PORT:-2379}
     volumes: ["certs-etcd:/etc/flotilla/certs:ro", "./ops/rights:/etc/flotilla/rights:ro"]
 
-  # The archive with the operator's certificate, since the archiver's may not restore. `up` does not start it:
-  #
-  #   docker compose run --rm ops flotilla-archiver restore --from kv --cluster kv2 --members n1,n2,n3 --to-index latest
+  # Mounts the archive and the operator's certificate, because the archiver does not have permission to restore.
+  # `up` does not start this service. See "Restoring a backup" in docs/operate/compose.md.
   ops:
     profiles: [ops]
     image: ${FLOTILLA_IMAGE:-flotilla:latest}

@@ -1,4 +1,4 @@
-# Gateways for etcd's clients, in front of the fleet of flotilla.yaml. See docs/etcd.md.
+# Three etcd gateways for the nodes in flotilla.yaml. See docs/build/etcd.md. Set your image below, and then run:
 #
 #   flotilla certs create certs --client etcd --host flotilla-etcd.flotilla.svc
 #   kubectl -n flotilla create secret generic flotilla-certs-etcd --from-file certs/client/etcd
@@ -39,16 +39,17 @@ spec:
           imagePullPolicy: IfNotPresent
           command: [flotilla-etcd]
           env:
-            # Clients reach all pods through one Service, so to them these are one member.
+            # Clients reach all pods through one Service, so the pods present themselves as one etcd member.
             - {name: FLOTILLA_NAME, value: flotilla-etcd}
             - {name: FLOTILLA_MEMBERS, value: dialled}
             - {name: NAMESPACE, valueFrom: {fieldRef: {fieldPath: metadata.namespace}}}
             - {name: FLOTILLA_LISTEN, value: "0.0.0.0:2379"}
             - {name: FLOTILLA_ADVERTISE_CLIENT_URL, value: "https://flotilla-etcd.$(NAMESPACE).svc:2379"}
             - {name: FLOTILLA_METRICS_LISTEN, value: "0.0.0.0:9466"}
-            # A little below the memory limit of the container. Change both together.
+            # Keep this value slightly below the container's memory limit.
             - {name: FLOTILLA_MEMORY_MAX_BYTES, value: "4000000000"}
-            # Set this to "true" once the store exists. Otherwise a fleet that has lost all its volumes gets an empty one.
+            # Set this to "true" once the store exists. Otherwise the gateway creates an empty store if the nodes lose
+            # all their volumes.
             - {name: FLOTILLA_NEVER_CREATE, value: "false"}
             - {name: FLOTILLA_ACCESS_FILE, value: /etc/flotilla/rights/access}
             - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}

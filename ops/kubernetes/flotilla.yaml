@@ -1,27 +1,15 @@
-# A fleet of three nodes with its archiver and its exporter. docs/deployment.md tells about it.
+# Three nodes with TLS, the archiver and the exporter. Follow docs/operate/kubernetes.md, which explains how to create
+# the Secrets and what to edit here: the image, volumes, memory and client permissions.
+# For Prometheus, use pod-monitors.yaml or ../prometheus/prometheus.kubernetes.yml.
 #
-#   kubectl create namespace flotilla
-#   flotilla certs create certs --node flotilla-0,flotilla-1,flotilla-2 --client archiver,exporter,ops
-#   for each in node/flotilla-0 node/flotilla-1 node/flotilla-2 client/archiver client/exporter; do
-#     kubectl -n flotilla create secret generic "flotilla-certs-${each#*/}" --from-file "certs/$each"
-#   done
-#   kubectl -n flotilla apply -f ops/kubernetes/flotilla.yaml
-#   kubectl -n flotilla exec flotilla-0 -- flotilla cluster start kv --machine kv --members flotilla-0,flotilla-1,flotilla-2
+# WARNING: An automatic rollout can delete a pod while another pod is down, which leaves clusters without a majority.
+# Set the StatefulSet's update strategy to OnDelete before you change the pod template. See "Restarting and upgrading"
+# in the guide.
 #
-# Set the image, and the sizes and class of the volumes, to your own. cert-manager can make the secrets too: docs/security.md.
-# Give each of your clients a line in the ConfigMap flotilla-access: nodes refuse a client without one.
-# For Prometheus, take pod-monitors.yaml or ../prometheus/prometheus.kubernetes.yml.
-#
-# A FLEET THAT RUNS WITHOUT CERTIFICATES must not get this file as it is. Its nodes would be changed one by one to such as refuse
-# the others, and clusters would be without a majority meanwhile. Go through `accept`:
-#
-#   1. Make the secrets as above. Set FLOTILLA_TLS below to accept, and change the nodes first:
-#        kubectl -n flotilla apply -l app.kubernetes.io/component=node -f ops/kubernetes/flotilla.yaml
-#        kubectl -n flotilla rollout status statefulset/flotilla
-#   2. Apply the whole file, and give all other clients certificates, until flotilla_plain_connections is 0 on every node.
-#   3. Set FLOTILLA_TLS to require, and apply the file again.
+# WARNING: Do not apply this file unchanged to nodes that run without TLS. Restarted nodes would reject the other nodes,
+# and clusters would lose their majority. See "Enabling TLS on existing pods" in the guide.
 
-# Every node's own name, also while it does not serve: the others must find it to begin with.
+# Gives each node a DNS name even while its pod is unready, because nodes must connect to each other to become ready.
 apiVersion: v1
 kind: Service
 metadata:
@@ -34,7 +22,7 @@ spec:
   ports:
     - {name: flotilla, port: 7401, targetPort: flotilla}
 ---
-# One node at a time may be taken away, be it to empty a machine: two of three must stay.
+# Allows one eviction at a time, for example during `kubectl drain`. Rollouts ignore this budget.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -51,7 +39,7 @@ metadata:
   name: flotilla
   labels: {app.kubernetes.io/name: flotilla}
 data:
-  # For the command line, the archiver and the exporter.
+  # Used by the command line, the archiver and the exporter.
   FLOTILLA_ENDPOINTS: flotilla-0.flotilla:7401,flotilla-1.flotilla:7401,flotilla-2.flotilla:7401
   FLOTILLA_LOG_LEVEL: info
   FLOTILLA_LOG_FORMAT: json
@@ -63,7 +51,7 @@ metadata:
   labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: node}
 data:
   access: |
-    # What each client with a certificate may do; security.md has the rights. A client without a line may do nothing.
+    # Client permissions (docs/reference/security.md). Nodes reject a client that matches no line.
     client/exporter  observe  *
     client/archiver  archive  *
     client/etcd      admin    etcd*
@@ -79,7 +67,8 @@ metadata:
 spec:
   serviceName: flotilla
   replicas: 3
-  # All must start at once, since none becomes ready alone. Updates still go one by one, each until it is ready.
+  # The pods must start together, because a node cannot become ready alone. With this policy, a rollout does not wait
+  # for unready pods with lower ordinals. See the warning at the top of this file.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: node}
@@ -88,7 +77,7 @@ spec:
       labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: node}
       annotations: {kubectl.kubernetes.io/default-container: node}
     spec:
-      # Kubernetes would add variables that begin with FLOTILLA_ for the services of these names.
+      # Service links would add variables that start with FLOTILLA_ but are not settings.
       enableServiceLinks: false
       automountServiceAccountToken: false
       terminationGracePeriodSeconds: 30
@@ -107,8 +96,8 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: node}
-      # The pods of a StatefulSet all have the same volumes, and a subPath would never show a renewed secret. So a
-      # container that listens on no port copies the node's own files, and the node sees only those.
+      # All pods of a StatefulSet mount the same Secrets, and a subPath mount would not receive renewed certificates.
+      # A separate container without open ports therefore copies this node's files, and the node sees only the copies.
       initContainers:
         - &copier
           name: copy-certs
@@ -155,9 +144,9 @@ spec:
             - {name: FLOTILLA_LISTEN, value: "0.0.0.0:7401"}
             - {name: FLOTILLA_ADVERTISE, value: "$(FLOTILLA_NAME).flotilla.$(POD_NAMESPACE).svc:7401"}
             - {name: FLOTILLA_DATA_DIR, value: /var/lib/flotilla/data}
-            # A little below the memory limit of the container. Change both together.
+            # Keep this value slightly below the container's memory limit.
             - {name: FLOTILLA_MEMORY_MAX_BYTES, value: "4000000000"}
-            # The command line in the container shows the node's certificate too.
+            # The `flotilla` command in this container also uses the node's certificate.
             - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}
             - {name: FLOTILLA_ACCESS_FILE, value: /etc/flotilla/rights/access}
             - {name: FLOTILLA_TLS, value: require}
@@ -166,12 +155,13 @@ spec:
           envFrom: [configMapRef: {name: flotilla}]
           ports:
             - {name: flotilla, containerPort: 7401}
-          # A node reads its log before it serves, however long that takes; it ends by itself when its disk hangs.
+          # Replaying the write-ahead log has no time limit. A node exits automatically if its disk hangs.
           startupProbe:
             tcpSocket: {port: flotilla}
             periodSeconds: 2
             failureThreshold: 1000000
-          # A rollout or an eviction takes the next pod only when this one has its votes back.
+          # Succeeds when the node's members have caught up and can vote. Until then, the disruption budget blocks the
+          # eviction of other pods, but a rollout can still delete a pod with a higher ordinal.
           readinessProbe:
             exec: {command: [flotilla, node, ready, --endpoints, "127.0.0.1:7401", --timeout, "3"]}
             periodSeconds: 10
@@ -245,7 +235,7 @@ metadata:
   labels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: archiver}
 spec:
   replicas: 1
-  # Two on different machines must never write the same database.
+  # Two archivers on different hosts must never write to the same database.
   strategy: {type: Recreate}
   selector:
     matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: archiver}

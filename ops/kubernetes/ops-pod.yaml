@@ -1,11 +1,5 @@
-# A pod with the archive and the operator's certificate, since the archiver's may not restore. It ends after a day.
-#
-#   kubectl -n flotilla create secret generic flotilla-certs-ops --from-file certs/client/ops
-#   kubectl -n flotilla apply -f ops/kubernetes/ops-pod.yaml
-#   kubectl -n flotilla wait --for condition=Ready pod/flotilla-ops
-#   kubectl -n flotilla exec flotilla-ops -- flotilla-archiver restore --from kv --cluster kv2 \
-#     --members flotilla-0,flotilla-1,flotilla-2 --to-index latest
-#   kubectl -n flotilla delete pod/flotilla-ops secret/flotilla-certs-ops
+# A temporary pod that mounts the archive and the operator's certificate, because the archiver does not have permission
+# to restore. The pod exits after one day. See "Restoring a backup" in docs/operate/kubernetes.md.
 apiVersion: v1
 kind: Pod
 metadata:
@@ -23,7 +17,7 @@ spec:
     fsGroup: 7400
     fsGroupChangePolicy: OnRootMismatch
     seccompProfile: {type: RuntimeDefault}
-  # Only one machine at a time can have the archive's volume. Remove this if no archiver runs.
+  # Only one host at a time can mount the archive's volume. Remove this affinity if the archiver is not running.
   affinity:
     podAffinity:
       requiredDuringSchedulingIgnoredDuringExecution:

@@ -1,9 +1,10 @@
-# Has a Prometheus of the Prometheus Operator scrape the exporter and the archiver of flotilla.yaml, and the gateways of etcd.yaml.
+# Configures the Prometheus Operator to scrape the exporter, the archiver and the etcd gateways.
+# See docs/operate/monitoring.md.
 #
 #   kubectl -n flotilla apply -f ops/kubernetes/pod-monitors.yaml
 #
-# Add the labels that the podMonitorSelector of your Prometheus asks for. The operator gives Prometheus only ca.crt of
-# each secret. The names of the jobs are used by the rules.
+# Add the labels that your Prometheus's podMonitorSelector requires. The operator passes only ca.crt from each Secret to
+# Prometheus. Do not change the job names, because the alert rules depend on them.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
