@@ -3,11 +3,11 @@ import Testing
 
 @testable import FlotillaExporter
 
-/// docs/metrics.md against the code.
+/// docs/reference/metrics.md against the code.
 @Suite struct MetricsPageTests {
     private static let page = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-        .appending(path: "docs/metrics.md")
+        .appending(path: "docs/reference/metrics.md")
 
     @Test func `the page has each value that nodes and servers count`() throws {
         let text = try String(contentsOf: Self.page, encoding: .utf8)

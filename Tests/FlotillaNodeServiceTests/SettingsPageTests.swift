@@ -4,16 +4,18 @@ import Testing
 
 @testable import FlotillaNodeService
 
-/// docs/settings.md against the code.
+/// docs/reference/settings.md against the code.
 @Suite struct SettingsPageTests {
     private static let page = URL(fileURLWithPath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
-        .appending(path: "docs/settings.md")
+        .appending(path: "docs/reference/settings.md")
 
-    /// The name and the default of each setting in the tables of the page.
+    /// The name and the default of each setting in the node's section of the page.
     private func rows() throws -> [(name: String, value: String)] {
         let text = try String(contentsOf: Self.page, encoding: .utf8)
-        return text.split(separator: "\n").compactMap { line in
+        let sections = text.components(separatedBy: "\n## ")
+        let section: String = sections.filter { $0.hasPrefix("flotilla-node\n") }.joined(separator: "\n")
+        return section.split(separator: "\n").compactMap { line in
             let cells = line.split(separator: "|").map { $0.trimmingCharacters(in: .whitespaces) }
             guard cells.count == 3, let name = cells[0].wholeMatch(of: /`([a-z-]+)`/) else { return nil }
             return (name: String(name.output.1), value: cells[1])

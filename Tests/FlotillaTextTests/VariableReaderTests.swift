@@ -54,12 +54,12 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        (VariableReader.node, "settings"), (.archiver, "backup"), (.exporter, "metrics"), (.gateway, "etcd"),
-    ])
-    func `a service's variables are the settings on its page`(reader: VariableReader, page: String) throws {
-        let text = try String(contentsOf: Self.root.appending(path: "docs/\(page).md"), encoding: .utf8)
-        let rows = text.components(separatedBy: "\n\n").filter { $0.hasPrefix("| setting |") }
+    @Test(arguments: [VariableReader.node, .archiver, .exporter, .gateway])
+    func `a service's variables are the settings in its section`(reader: VariableReader) throws {
+        let text = try String(contentsOf: Self.root.appending(path: "docs/reference/settings.md"), encoding: .utf8)
+        let sections = text.components(separatedBy: "\n## ")
+        let section: String = sections.filter { $0.hasPrefix("\(reader.rawValue)\n") }.joined(separator: "\n")
+        let rows = section.components(separatedBy: "\n\n").filter { $0.hasPrefix("| setting |") }
             .flatMap { $0.split(separator: "\n") }
         let settings = rows.flatMap { $0.dropFirst().prefix { $0 != "|" }.matches(of: /`([a-z-]+)`/) }
         let names = Set(settings.map { $0.1.uppercased().replacing("-", with: "_") })
