@@ -28,8 +28,8 @@ import Foundation
         self.liveBytes = liveBytes
     }
 
-    /// The bound of docs/settings.md, for two busy clusters. `servers` has its share of the fixed part: two rounds, and what
-    /// is kept for readers.
+    /// The bound of docs/reference/limits.md, for two busy clusters. `servers` has its share of the fixed part: two
+    /// rounds, and what is kept for readers.
     private func checkBound(of node: SoakNode, _ sample: Sample) throws {
         let servers = Self.size(of: node.dataDirectory.appending(path: "servers"))
         for (what, bytes, fixedMiB) in [("data directory", sample.disk, 2_560), ("servers", servers, 768)] {
