@@ -30,7 +30,7 @@ import Testing
 
     @Test func `the runbook's way to a larger tree keeps its keys, lifetimes and history`() async throws {
         let page = try String(contentsOf: Binaries.repository.appending(path: "docs/runbook.md"), encoding: .utf8)
-        let recipe = try #require(page.firstMatch(of: /(?s)## A larger tree.*?```sh(.*?)```/)).1
+        let recipe = try #require(page.firstMatch(of: /(?s)## Increasing the size limit of a tree.*?```sh(.*?)```/)).1
         try await LocalCluster.with(3) { fleet in
             // With another `history-seconds`, a full tree drops its history after a few seconds.
             let limits = "--set max-bytes=300 --set history-seconds=0 --set history-bytes=5000"

@@ -1,4 +1,4 @@
-"""The procedures of docs/runbook.md, by the commands on that page."""
+"""The procedures of docs/operate/disasters.md, by the commands on that page."""
 
 import re
 import shutil
@@ -13,7 +13,7 @@ ALL = ["n1", "n2", "n3"]
 
 def commands(heading):
     """The first block of commands below a heading."""
-    text = (ROOT / "docs/runbook.md").read_text().split(f"# {heading}\n")[1]
+    text = (ROOT / "docs/operate/disasters.md").read_text().split(f"# {heading}\n")[1]
     return re.search(r"```sh\n(.*?)```", text, re.DOTALL)[1]
 
 
@@ -31,7 +31,7 @@ class RunbookTests(unittest.TestCase):
         self.fleet.create("pinned", "--members n1,n2,n3")
         self.fleet.replace_disks("n3")
         self.assertIn("flotilla node rebuild n3", self.fleet.flotilla("node ready n3 --timeout 2", status=1))
-        self.fleet.shell(commands("A lost node"))
+        self.fleet.shell(commands("Rebuilding a node"))
         self.expect_whole("kv", "pinned")
 
     def test_an_old_copy_of_a_disk(self):
@@ -46,7 +46,7 @@ class RunbookTests(unittest.TestCase):
         fleet.restart("n3")
         until("it is kept out", lambda: "n3 runs on an old copy" in fleet.nodes["n1"].output())
         fleet.replace_disks("n3")
-        fleet.shell(commands("A lost node"))
+        fleet.shell(commands("Rebuilding a node"))
         self.expect_whole("kv")
 
     def test_a_lost_majority(self):
@@ -59,7 +59,7 @@ class RunbookTests(unittest.TestCase):
         until("the list admits its gap", lambda: "could not check" in fleet.flotilla("cluster list 2>&1"))
         # A readiness probe asks after each command.
         probe = "\nflotilla node ready n2 --timeout 1 >/dev/null || true\n"
-        script = commands("A lost majority").replace("\n", probe)
+        script = commands("Recovering from quorum loss").replace("\n", probe)
         self.assertIn("would be alone: kv@n1\nwould be alone: tree@n1\n", fleet.shell(script))
         self.assertEqual([fleet.voters("kv"), fleet.voters("tree")], [ALL, ALL])
         until("the catalogue is renewed", lambda: "could not check" not in fleet.flotilla("cluster list 2>&1"))
@@ -79,7 +79,7 @@ class RunbookTests(unittest.TestCase):
         until("kv is archived", lambda: "kv" in fleet.shell("flotilla-archiver list --database archive.sqlite || true"))
         moment = datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
         fleet.flotilla("put /key mistake")
-        script = re.sub(r"\S+Z\b", moment, commands("A restore")).replace("10.0.0.1:7401", fleet.endpoints)
+        script = re.sub(r"\S+Z\b", moment, commands("Recovering lost data")).replace("10.0.0.1:7401", fleet.endpoints)
         # The restore is refused until the archive covers the moment.
         self.assertIn("/key\tkv\n", until("it is restored", lambda: fleet.shell(f"({script}) || true")))
 
@@ -91,5 +91,5 @@ class RunbookTests(unittest.TestCase):
         self.assertEqual(self.fleet.nodes["n3"].process.wait(60), 1)
         self.assertIn("problem:", self.fleet.shell("flotilla doctor n3", status=1))
         self.fleet.replace_disks("n3")
-        self.fleet.shell(commands("A lost node"))
+        self.fleet.shell(commands("Rebuilding a node"))
         self.expect_whole("kv")
