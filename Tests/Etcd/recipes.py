@@ -1,4 +1,4 @@
-"""Runs the commands of docs/etcd.md as they are written. They have fixed ports, so they get a network of their own."""
+"""Runs commands of the manual as they are written. They use fixed ports, so they get a private network."""
 
 import os
 import re
@@ -22,7 +22,7 @@ for n in 1 2 3; do until flotilla node ready n$n; do sleep 0.1; done; done
 
 def recipe(heading: str) -> str:
     """The first block of commands below a heading."""
-    text = (ROOT / "docs/etcd.md").read_text().split(f"# {heading}\n")[1]
+    text = (ROOT / "docs/build/etcd.md").read_text().split(f"# {heading}\n")[1]
     return str(re.findall(r"```sh\n(.*?)```", text, re.DOTALL)[0])
 
 

@@ -1,4 +1,4 @@
-"""The recipes of docs/etcd.md for Kubernetes, kubeadm, Vault and Patroni."""
+"""The recipes of docs/build/etcd.md for Kubernetes, kubeadm, Vault and Patroni."""
 
 import shlex
 import unittest
@@ -25,18 +25,18 @@ STORED = "\n/registry/configmaps/default/hello\n"
 
 class ClientRecipeTests(unittest.TestCase):
     def test_an_api_server(self):
-        self.assertIn(STORED, shell(NODES, recipe("etcd's clients"), recipe("An API server")))
+        self.assertIn(STORED, shell(NODES, recipe("Start a gateway"), recipe("A standalone API server")))
 
     def test_kubeadm_accepts_the_store_and_the_store_its_certificates(self):
-        server = recipe("An API server").replace("http://127.0.0.1:2379", "$TLS")
+        server = recipe("A standalone API server").replace("http://127.0.0.1:2379", "$TLS")
         output = shell(NODES, KUBEADM, recipe("kubeadm"), ITS_CERTIFICATES, server)
         self.assertIn("validating the external etcd version", output)
         self.assertNotIn("ExternalEtcd", output)
         self.assertIn(STORED, output)
 
     def test_vault(self):
-        self.assertIn("/vault/core/keyring", shell(NODES, recipe("etcd's clients"), recipe("Vault")))
+        self.assertIn("/vault/core/keyring", shell(NODES, recipe("Start a gateway"), recipe("Vault")))
 
     def test_patroni(self):
         as_user = f"unshare --map-user=nobody --map-group=nogroup bash -ec {shlex.quote(recipe('Patroni'))}"
-        self.assertRegex(shell(NODES, recipe("etcd's clients"), as_user), "pg1 .* Leader")
+        self.assertRegex(shell(NODES, recipe("Start a gateway"), as_user), "pg1 .* Leader")

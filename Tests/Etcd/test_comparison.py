@@ -1,7 +1,7 @@
 """The same random requests go to etcd and to a gateway, and all fields of the answers must be equal.
 
 FLOTILLA_TEST_REQUESTS (3000) and FLOTILLA_TEST_SEED (1) choose them.
-They leave out what docs/etcd.md lists as different.
+They leave out what docs/reference/etcd-compatibility.md lists as different.
 """
 
 import collections

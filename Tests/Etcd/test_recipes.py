@@ -1,4 +1,4 @@
-"""The recipes of docs/etcd.md that need only etcdctl."""
+"""The recipes of docs/build/etcd.md that need only etcdctl."""
 
 import unittest
 
@@ -19,7 +19,7 @@ flotilla cluster delete etcd
 
 class RecipeTests(unittest.TestCase):
     def test_a_first_store_is_sized_and_restored(self):
-        output = shell(NODES, recipe("etcd's clients"), recipe("Sizing"), LOSS, recipe("Restore a store"),
+        output = shell(NODES, recipe("Start a gateway"), recipe("Increase the quota"), LOSS, recipe("Restore a store"),
                        "etcdctl get /greeting -w json", "curl -sd {} 127.0.0.1:2379/v3/maintenance/status")
         self.assertRegex(output, r'"revision":\d{16}.*"value":"aGVsbG8="')
         self.assertIn('"dbSizeQuota":"4294967296"', output)
@@ -28,7 +28,7 @@ class RecipeTests(unittest.TestCase):
         self.assertEqual(shell(NODES, recipe("The member list")).count(", started, "), 3)
 
     def test_moving_data(self):
-        self.assertIn("/old\nmoved\n", shell(NODES, OLD, recipe("Move data from etcd"), "etcdctl get /old"))
+        self.assertIn("/old\nmoved\n", shell(NODES, OLD, recipe("Migrate data from etcd"), "etcdctl get /old"))
 
     def test_certificates(self):
-        self.assertIn("\nOK\n", shell(recipe("With the fleet's certificates")))
+        self.assertIn("\nOK\n", shell(recipe("An example with one CA")))
