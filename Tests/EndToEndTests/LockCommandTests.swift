@@ -86,11 +86,11 @@ import Testing
     @Test func `the command is ended when the lock is lost`() async throws {
         try await withLocks { cluster, programs in
             let holder = try await hold(
-                "trap 'echo was terminated; exit 0' TERM; echo has it; while :; do sleep 0.1; done", in: cluster,
+                "trap 'echo the trap ran; exit 0' TERM; echo has it; while :; do sleep 0.1; done", in: cluster,
                 programs)
             try await cluster["n1"].killed()
             #expect(try await holder.ended() == 123)
-            #expect(holder.printed.contains("was terminated") && holder.printed.contains("lock 'a' was lost"))
+            #expect(holder.printed.contains("the trap ran") && holder.printed.contains("lock 'a' was lost"))
         }
     }
 

@@ -108,7 +108,7 @@ class GrowthTests(unittest.TestCase):
         host.data.rename(old)
         self.start(host)
         returned = host.start_node(self.addresses(), free_address(), old)
-        self.wait("it is kept out", lambda: "is kept out" in returned.output())
+        self.wait("it is refused", lambda: "is refused, because a node with another data" in returned.output())
         self.wait_for_new_counter()
         returned.kill()
 

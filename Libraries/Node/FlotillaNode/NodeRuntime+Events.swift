@@ -30,8 +30,8 @@ extension NodeRuntime {
         case .peerHasForgotten(let name, let sign):
             logger.error(
                 """
-                node \(name) runs on an old copy of its data directory and is kept out: \(sign). Put the right one back, or \
-                remove its members and start it with an empty one
+                node \(name) runs on an old copy of its data directory and is refused: \(sign). Mount the current \
+                data directory, or remove the node's members and start it with an empty data directory
                 """)
         case .leaderChanged(let server, let leader, let term):
             logger.debug("\(server) follows \(leader?.description ?? "nobody") in term \(term)")

@@ -25,7 +25,7 @@ public struct MachineFailure: Error, Sendable, CustomStringConvertible {
     ) {
         let range = "\(versions.lowerBound) to \(versions.upperBound)"
         self.init(
-            index: index, message: "the cluster runs version \(version) of the machine, this node has \(range)",
+            index: index, message: "the cluster runs version \(version) of the state machine, this node has \(range)",
             isOfVersion: true)
     }
 
@@ -46,6 +46,6 @@ struct UnreadableCommand: Error, CustomStringConvertible {
         description =
             "this code can't read a \(String(reflecting: type)) that the cluster has accepted: \(reason.message). "
             + "Nothing is lost: start this node with code that can read it. To change a command, keep its case as it is, "
-            + "and add a new case in a new version of the machine"
+            + "and add a new case in a new version of the state machine"
     }
 }

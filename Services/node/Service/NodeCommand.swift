@@ -135,8 +135,8 @@ package struct NodeCommand: AsyncParsableCommand {
     var replaceAfterSeconds: String?
     @Option(
         help: """
-            When a cluster switches to a newer state machine version: all (once all members have it), quorum (once a \
-            majority has it) or manual (on 'flotilla upgrade finish') (default all).
+            When a cluster switches to a newer state machine version: all (once all members have it), quorum (once the \
+            leader has it) or manual (on 'flotilla upgrade finish') (default all).
             """)
     var machineUpgrade: String?
     @Option(

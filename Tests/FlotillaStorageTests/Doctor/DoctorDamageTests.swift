@@ -80,7 +80,7 @@ import Testing
         let index = try await said(4_096 + 10, count - 300)
         #expect(index.problems.first?.offset == UInt64(4_096 + 10 * 1_040), "\(index.findings)")
         #expect(index.problems.first?.entries == 1...10)
-        for (place, text) in [(entry + 3, "head"), (entry + 500, "body")] {
+        for (place, text) in [(entry + 3, "header"), (entry + 500, "body")] {
             let entryDamage = try await said(place)
             #expect(entryDamage.problems.count == 1 && entryDamage.problems[0].offset == UInt64(entry))
             #expect(entryDamage.problems[0].file == Self.segment1 && entryDamage.problems[0].entries == 2...2)

@@ -31,7 +31,7 @@ extension Kernel {
     func halt(_ server: HostedServer, differingFrom majority: [ServerUID], _ difference: MemberDifference) {
         guard mustHalt(server), server.divergence == nil, server.failure == nil else { return }
         let message =
-            "its state can't be trusted, since \(difference): memory has changed by itself, or the machine is not "
+            "its state can't be trusted, since \(difference): memory is corrupted, or the state machine is not "
             + "deterministic"
         let timeout = configuration.raft.electionTimeout
         server.divergence = Divergence(

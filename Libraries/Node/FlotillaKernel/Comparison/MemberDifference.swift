@@ -20,9 +20,9 @@ public struct MemberDifference: Sendable, Equatable {
 extension MemberDifference: CustomStringConvertible {
     /// The cluster, the difference and the groups on one line.
     public var description: String {
-        let what = isOfState ? "their states behind entry \(last)" : "what they reply to entries \(first) to \(last)"
+        let what = isOfState ? "their states after entry \(last)" : "their replies to entries \(first) to \(last)"
         let sides = groups.map { $0.map(\.description).joined(separator: " and ") }.joined(separator: " against ")
         let verdict = hasMajority ? "the first are a majority of the voters" : "no majority of the voters agrees"
-        return "the members of \(cluster) differ in \(what): \(sides); \(verdict)"
+        return "the members of \(cluster) diverge in \(what): \(sides); \(verdict)"
     }
 }

@@ -39,7 +39,7 @@ extension Kernel {
         FlotillaError(
             .refused,
             """
-            node \(node.name) at \(node.address) is kept out, because a node with another data directory is running \
+            node \(node.name) at \(node.address) is refused, because a node with another data directory is running \
             under its name: stop it
             """
         )

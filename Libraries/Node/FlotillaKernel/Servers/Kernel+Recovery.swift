@@ -26,7 +26,7 @@ extension Kernel {
         guard let state = found, state.inconsistency == nil else {
             return quarantine(
                 LostServer(uid: recovered.creation.uid, creation: recovered.creation, damage: nil),
-                because: "its log contradicts itself: \(found?.inconsistency ?? "the terms of its entries fall")")
+                because: "its Raft log is inconsistent: \(found?.inconsistency ?? "its terms decrease")")
         }
         let (machine, failure) = makeMachineOrFail(for: recovered.creation, next: recovered.lastApplied.next)
         let server = host(
@@ -105,8 +105,8 @@ extension Kernel {
     func makeMachineOrFail(for creation: ServerCreation, next: LogIndex) -> (HostedMachine, MachineFailure?) {
         if let poison = applyMark.poison(of: creation.uid) {
             let message =
-                "its node has ended twice while entries \(poison.lowerBound) to \(poison.upperBound) were applied; "
-                + "'flotilla server restart \(creation.id) --retry-apply' has them applied again"
+                "its node has crashed twice while entries \(poison.lowerBound) to \(poison.upperBound) were applied; "
+                + "'flotilla server restart \(creation.id) --retry-apply' retries them"
             return (AbsentMachine(), MachineFailure(index: poison.lowerBound, message: message))
         }
         do throws(FlotillaError) { return (try makeMachine(for: creation), nil) } catch {

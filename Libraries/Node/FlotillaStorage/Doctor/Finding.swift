@@ -21,8 +21,8 @@ package struct Finding: Sendable, Equatable, CustomStringConvertible {
 
         /// The UID, and the names if they are known.
         package var description: String {
-            guard let id, let cluster else { return "server \(uid)" }
-            return "server \(uid) (\(id) of cluster \(cluster))"
+            guard let id, let cluster else { return "member \(uid)" }
+            return "member \(uid) (\(id) of cluster \(cluster))"
         }
     }
 

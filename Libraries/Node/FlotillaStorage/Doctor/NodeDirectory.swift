@@ -57,8 +57,8 @@ struct NodeDirectory {
                     .locked, "the data directory \(path) is in use by another process, which holds \(lockPath)")
             }
             log.note(
-                lockPath, "whether a node runs on the directory can't be told: \(error)",
-                advice: "Make sure that none does.")
+                lockPath, "can't determine whether a node is using the directory: \(error)",
+                advice: "Make sure that the node is stopped.")
             return nil
         }
     }
@@ -70,7 +70,7 @@ struct NodeDirectory {
             if error.isNotFound, isUnfinished([]) { return [] }
             let advice =
                 error.isNotFound
-                ? "If the log has a directory of its own, say so with --wal-dir; if not, put back a good copy of it."
+                ? "If the write-ahead log has its own directory, pass --wal-dir; if not, restore an intact copy."
                 : Advice.fileSystem
             log.problem(walPath, "the directory of the write-ahead log can't be read: \(error)", advice: advice)
             return nil
@@ -82,7 +82,7 @@ struct NodeDirectory {
     /// - Returns: the node that the files belong to; `none` if no file says so.
     func identity(walNames: [String]?, _ log: inout FindingLog) async -> NodeID {
         reportOtherFiles(&log)
-        await report(approvals, of: "which versions of machines are approved", &log)
+        await report(approvals, of: "the approved state machine versions", &log)
         await report(roster, of: "the roster of the fleet", &log)
         let own = await read(.data, in: path, &log)
         let owner = walNames == nil ? .unknown : await read(.writeAheadLog, in: walPath, &log)
@@ -91,7 +91,7 @@ struct NodeDirectory {
         case (_, .missing):
             log.problem(
                 path(of: .writeAheadLog),
-                "the file is missing that says whose the write-ahead log is", advice: Advice.identity)
+                "the node ID file of the write-ahead log is missing", advice: Advice.identity)
         case (.right(let own), .right(let owner)) where own != owner:
             log.problem(
                 path(of: .writeAheadLog), at: 16,
@@ -123,12 +123,12 @@ struct NodeDirectory {
     private func reportMissingIdentity(_ walNames: [String], _ log: inout FindingLog) {
         guard !isUnfinished(walNames) else {
             log.note(
-                path(of: .data), "the directory has no identity yet: its first start was cut off",
+                path(of: .data), "the directory has no node ID yet: the node's first start was interrupted",
                 advice: "Nothing needs to be done: the next start repeats it.")
             return
         }
         log.problem(
-            path(of: .data), "the file is missing that says whose the directory is", advice: Advice.identity)
+            path(of: .data), "the node ID file of the data directory is missing", advice: Advice.identity)
     }
 
     /// Whether there is no file that only a node with an identity creates.
@@ -144,7 +144,7 @@ struct NodeDirectory {
                 roster.format.unfinishedName,
             ].contains(name)
             log.note(
-                "\(path)/\(name)", isTemporary ? "a file that was never finished" : "nothing that a node makes",
+                "\(path)/\(name)", isTemporary ? "a file that was never finished" : "not created by a node",
                 advice: isTemporary ? Advice.removed : Advice.unknown)
         }
     }

@@ -30,7 +30,7 @@ struct SegmentExamination {
         log.count(bytes: (try? await files.size(path)) ?? 0)
         do throws(StorageError) {
             guard let (file, reader) = try await segmentFiles.open(number) else {
-                log.problem(path, server: segmentFiles.uid, "the file is gone", advice: Advice.server)
+                log.problem(path, server: segmentFiles.uid, "the file no longer exists", advice: Advice.server)
                 return
             }
             for damage in reader.damages { log.add(damage, advice: Advice.server) }
@@ -71,7 +71,7 @@ struct SegmentExamination {
         log.problem(
             path, at: segment.header.tailOffset, server: segmentFiles.uid,
             entries: segment.index.first...segment.index.last,
-            "the index of the segment says something else than its entries do", advice: Advice.server)
+            "the index of the segment does not match its entries", advice: Advice.server)
     }
 
     private func offset(of position: Int, in segment: SegmentFile) -> UInt64 {

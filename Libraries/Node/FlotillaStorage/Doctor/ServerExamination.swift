@@ -90,7 +90,7 @@ struct ServerExamination {
             let isTemporary = name.hasSuffix(".tmp")
             log.note(
                 "\(path)/\(name)", server: uid,
-                isTemporary ? "a file that was never finished" : "nothing that a node makes",
+                isTemporary ? "a file that was never finished" : "not created by a node",
                 advice: isTemporary ? Advice.removed : Advice.unknown)
         }
     }
@@ -98,12 +98,12 @@ struct ServerExamination {
     private func reportIfUnneeded(_ number: UInt64, _ log: inout FindingLog) {
         let file = segmentFiles.path(number)
         if replaced.contains(number) {
-            log.note(file, server: uid, "a compacted segment has taken its place", advice: Advice.removed)
+            log.note(file, server: uid, "a compacted segment has replaced it", advice: Advice.removed)
         }
         guard orphans.contains(number) else { return }
         log.note(
-            file, server: uid, "the segment came with a snapshot that is not there",
-            advice: found.snapshots.damaged.isEmpty ? Advice.removed : "See to the damaged snapshot before a start.")
+            file, server: uid, "the segment was received with a snapshot that is missing",
+            advice: found.snapshots.damaged.isEmpty ? Advice.removed : "Fix the corrupted snapshot before a start.")
     }
 }
 
@@ -116,7 +116,7 @@ extension RecoveredServer {
         }
         if wasSuperseded {
             log.note(
-                directory, server: uid, "the snapshot at \(snapshot.index) has taken the place of another log",
+                directory, server: uid, "the snapshot at \(snapshot.index) has replaced a different Raft log",
                 advice: "Nothing needs to be done.")
         }
     }

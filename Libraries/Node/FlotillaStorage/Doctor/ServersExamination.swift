@@ -22,7 +22,7 @@ struct ServersExamination {
         do throws(FileSystemError) {
             for name in try await files.list(directory) {
                 guard let uid = ServerUID(name), uid.description == name else {
-                    log.note("\(directory)/\(name)", "nothing that a node makes", advice: Advice.unknown)
+                    log.note("\(directory)/\(name)", "not created by a node", advice: Advice.unknown)
                     continue
                 }
                 await load(uid, &log)
@@ -61,17 +61,17 @@ struct ServersExamination {
     private func reportUnknownServer(_ server: ServerExamination, _ wal: WALExamination, _ log: inout FindingLog) {
         if wal.isDeleted(server.uid) {
             log.note(
-                server.path, server: server.uid, "the directory is left over from a server that was deleted",
+                server.path, server: server.uid, "the directory is left over from a member that was deleted",
                 advice: "Nothing needs to be done.")
         } else if wal.isWhole {
             log.problem(
-                server.path, server: server.uid, "the write-ahead log knows no such server",
-                advice: "Put the directory back to its own node, or the write-ahead log that belongs to it.")
+                server.path, server: server.uid, "the write-ahead log has no record of this member",
+                advice: "Move the directory back to its own node, or restore the matching write-ahead log.")
         } else {
             log.note(
                 server.path, server: server.uid,
-                "the write-ahead log knows no such server, maybe because of what is damaged there",
-                advice: "See to the write-ahead log first.")
+                "the write-ahead log has no record of this member, possibly because that log is corrupted",
+                advice: "Fix the write-ahead log first.")
         }
     }
 }

@@ -92,7 +92,7 @@ struct WALExamination {
             } else if name.hasSuffix(".tmp") {
                 log.note("\(directory)/\(name)", "a file that was never finished", advice: Advice.removed)
             } else if name != HighestFile.name, name != NodeIdentity.Place.writeAheadLog.fileName {
-                log.note("\(directory)/\(name)", "nothing that a node makes", advice: Advice.unknown)
+                log.note("\(directory)/\(name)", "not created by a node", advice: Advice.unknown)
             }
         }
         return summaries
@@ -122,12 +122,12 @@ struct WALExamination {
         } else if last > 0 {
             log.problem(
                 highest.path,
-                "the file is missing that says how far the log goes, so that nobody can tell whether its newest files are",
+                "the record of the newest write-ahead log file is missing, so lost files can't be detected",
                 advice: Advice.log)
         }
         if let noted, noted < last {
             log.problem(
-                highest.path, at: 32, "it says that the log ends with file \(noted), and file \(last) has been written",
+                highest.path, at: 32, "it records file \(noted) as the newest, but file \(last) has been written",
                 advice: Advice.log)
         }
         for missing in reader.missing(summaries, through: noted ?? 0) {
@@ -135,7 +135,7 @@ struct WALExamination {
             let more = missing.upperBound - missing.lowerBound
             log.problem(
                 "\(directory)/\(WALFormat.fileName(missing.lowerBound))",
-                more == 0 ? "the file is missing" : "the file is missing, and \(more) more behind it",
+                more == 0 ? "the file is missing" : "the file is missing, and \(more) more after it",
                 advice: Advice.log)
         }
     }
@@ -146,8 +146,8 @@ struct WALExamination {
             if damage.kind == .batchesMissing, isNextUnreadable(damage.file, written) {
                 log.note(
                     damage.file, at: damage.offset,
-                    "whether batches are missing here can't be told, since the next file does not say how it begins",
-                    advice: "Nothing needs to be done here: the next file is what is damaged.")
+                    "can't determine whether batches are missing here, since the start of the next file is unreadable",
+                    advice: "Nothing needs to be done here: the corruption is in the next file.")
                 continue
             }
             log.add(damage, advice: Advice.log, remark: remark(on: damage.kind))
@@ -157,7 +157,7 @@ struct WALExamination {
     /// An addition for damage that may only be a consequence of other damage.
     func remark(on kind: Damage.Kind) -> String? {
         let isConsequence = kind == .gap || kind == .unknownServer || kind == .snapshotMissing
-        return isConsequence && !isWhole ? "maybe because of other damage in the write-ahead log" : nil
+        return isConsequence && !isWhole ? "possibly because of other corruption in the write-ahead log" : nil
     }
 
     private func isNextUnreadable(_ path: String, _ written: [WALFileSummary]) -> Bool {
@@ -172,14 +172,14 @@ struct WALExamination {
             let isLast = summary.path == last?.path
             log.note(
                 tail.file, at: tail.offset, length: tail.length,
-                isLast ? "the remains of a batch that was never finished" : "what was given up at an earlier start",
-                advice: "Nothing needs to be done: nobody was told that it was durable.")
+                isLast ? "the remains of a batch that was never finished" : "data discarded at an earlier start",
+                advice: "Nothing needs to be done: the write was never acknowledged.")
         }
         switch summary.content {
         case .torn:
             log.note(
                 summary.path, at: UInt64(WALFormat.blockBytes), "the remains of a first batch that was never finished",
-                advice: "Nothing needs to be done: nobody was told that it was durable.")
+                advice: "Nothing needs to be done: the write was never acknowledged.")
         case .empty where summary.header?.sequence != summary.sequence || summary.header?.length != summary.size:
             log.note(
                 summary.path, at: 16, "a file that was prepared and never used does not fit its name or its length",
@@ -187,7 +187,7 @@ struct WALExamination {
         default: break
         }
         if summary.sequence < reader.replay.oldestSequence {
-            log.note(summary.path, "nobody needs the file any more", advice: Advice.removed)
+            log.note(summary.path, "the file is no longer needed", advice: Advice.removed)
         }
     }
 }

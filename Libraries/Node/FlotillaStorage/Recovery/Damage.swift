@@ -85,7 +85,7 @@ public struct Damage: Equatable, Sendable, CustomStringConvertible {
     public var description: String {
         var text = "\(file) at offset \(offset): \(kind.rawValue)"
         if isRefusal { text += " that the disk can't read" }
-        if let server { text += ", server \(server)" }
+        if let server { text += ", member \(server)" }
         if let entries { text += ", entries \(entries.lowerBound) to \(entries.upperBound)" }
         return text
     }

@@ -80,7 +80,7 @@ public struct ServerID: Hashable, Comparable, Sendable, CustomStringConvertible 
 
     /// Throws if `name` breaks the rule for names.
     public init(name: String, node: NodeName) throws(NameError) {
-        try NameRule.check(name, as: "server name")
+        try NameRule.check(name, as: "member name")
         self.name = name
         self.node = node
     }
@@ -96,7 +96,7 @@ public struct ServerID: Hashable, Comparable, Sendable, CustomStringConvertible 
         // Not by characters: some scalars of a name form one with the `@` beside them.
         let parts = text.unicodeScalars.split(separator: "@", omittingEmptySubsequences: false)
         guard parts.count == 2 else {
-            throw NameError(kind: "server", reason: "'\(text)' is not in the form name@node")
+            throw NameError(kind: "member", reason: "'\(text)' is not in the form name@node")
         }
         try self.init(name: String(parts[0]), node: NodeName(String(parts[1])))
     }

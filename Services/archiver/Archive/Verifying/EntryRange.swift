@@ -21,7 +21,7 @@ struct EntryRange: Equatable, Sendable {
         while let (header, _) = try EntryReading.next(&rest, place()) {
             guard header.index.rawValue <= Limits.position, header.term.rawValue <= Limits.position,
                 header.time <= Int64.max
-            else { throw ArchiveError(.damaged, "\(place()): invalid entry index \(header.index)") }
+            else { throw ArchiveError(.damaged, "\(place()): entry \(header.index) has an invalid header") }
             guard var now = stretch else {
                 stretch = EntryRange(
                     first: header.index, firstTerm: header.term, firstTime: header.time, last: header.index,

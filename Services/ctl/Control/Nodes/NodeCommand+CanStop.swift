@@ -10,10 +10,13 @@ extension NodeCommand {
             abstract: "Checks whether a node can be stopped safely. Exits with 0 if so, and with 1 if not.",
             discussion: """
                 A node can be stopped if every cluster with a voter on that node has an up-to-date majority on other \
-                nodes. The command lists the clusters that would lose quorum. Run it before you stop, restart or \
-                upgrade a node, for example:
+                nodes. The command lists the clusters that would lose quorum. To restart or upgrade nodes, run these \
+                commands for one node at a time, on that node's host:
 
-                flotilla node can-stop n2 --wait && flotilla node drain n2
+                flotilla node can-stop n2 --wait &&
+                flotilla node drain n2 &&
+                systemctl restart flotilla-node@n2 &&
+                flotilla node ready n2 --wait
                 """)
 
         @OptionGroup var target: Target
