@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes a snapshot of an archive to a file, as `flotilla-archiver export` does: read_snapshot.py ARCHIVE SNAPSHOT_ID OUTPUT
 
-It checks points 1 to 4 of docs/archive-format.md, and that pieces hold whole entries. The file is there only when everything
+It checks points 1 to 4 of docs/internals/archive-format.md, and that pieces hold whole entries. The file is there only when everything
 was right.
 """
 import base64

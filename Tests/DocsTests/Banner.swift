@@ -1,7 +1,7 @@
 import FlotillaCoding
 import FlotillaEmbedded
 
-/// The state machine of docs/messages.md.
+/// The state machine of docs/build/messages.md.
 struct Banner: CodableMachine {
     enum Command: FlotillaCodable {
         case watch

@@ -8,7 +8,7 @@ import UnixSignals
 /// Samples of README.md and docs/; `Tests/scripts/check-docs` compares them with the pages. Most name fixed addresses, so they
 /// are compiled and not run.
 enum Programs {
-    // MARK: README.md and docs/getting-started.md
+    // MARK: README.md and docs/start/swift-service.md
 
     static func claimOnce() async throws {
         let own = CommandLine.arguments[1]  // start one process for each address
@@ -42,7 +42,7 @@ enum Programs {
         try await app.runService()
     }
 
-    // MARK: docs/embedding.md
+    // MARK: docs/build/embedding.md
 
     static func runStore(_ logger: Logger) async throws {
         let hosts = ["app-1:7401", "app-2:7401", "app-3:7401"]
@@ -79,7 +79,7 @@ enum Programs {
         return count
     }
 
-    // MARK: docs/client.md
+    // MARK: docs/build/client.md
 
     static func runClient(beside server: some Service, _ logger: Logger) async throws {
         let client = try FlotillaClient(to: ["app-1:7401", "app-2:7401"])
@@ -94,7 +94,7 @@ enum Programs {
         return isMine && isTaken
     }
 
-    // MARK: docs/locks.md
+    // MARK: docs/build/locks.md
 
     static func lock(
         _ client: FlotillaClient, cleanUp: @escaping @Sendable (LogIndex) async throws -> Void
@@ -110,7 +110,7 @@ enum Programs {
         print(try await locks.holder(of: "scheduler")?.name ?? "nobody")
     }
 
-    // MARK: docs/queues.md
+    // MARK: docs/build/queues.md
 
     struct Mail: Codable {
         var address: String
@@ -133,7 +133,7 @@ enum Programs {
         }
     }
 
-    // MARK: docs/messages.md
+    // MARK: docs/build/messages.md
 
     static func watch(_ banner: ClusterClient<Banner>) async throws {
         let (_, messages) = try await banner.messages()
@@ -170,7 +170,7 @@ enum Programs {
         try await submitting.value
     }
 
-    // MARK: docs/state-machines.md
+    // MARK: docs/build/state-machines.md
 
     struct Lookup: WireCodable {
         var seat: String

@@ -1,7 +1,7 @@
 import FlotillaEmbedded
 import ServiceLifecycle
 
-/// The worker of docs/embedding.md.
+/// The worker of docs/build/embedding.md.
 struct Mailer: Service {
     let store: StoreService
 
@@ -15,7 +15,7 @@ struct Mailer: Service {
     }
 }
 
-/// The election of docs/embedding.md.
+/// The election of docs/build/embedding.md.
 struct Janitor: Service {
     let store: StoreService
 

@@ -4,7 +4,7 @@ import FlotillaTesting
 import Foundation
 import Testing
 
-/// The tests that docs/testing.md shows, and the upgrade of docs/upgrades.md.
+/// The tests that docs/build/testing.md shows, and the upgrade of docs/build/changing-state-machines.md.
 @Suite(.timeLimit(.minutes(1))) struct TestingPageTests {
     @Test func `a name stays taken when the leader dies`() throws {
         let names = try TestCluster(of: Usernames.self)

@@ -1,6 +1,6 @@
 import FlotillaEmbedded
 
-/// The samples of docs/tree.md.
+/// The samples of docs/build/tree.md.
 enum TreePage {
     struct TooLittle: Error {}
     struct Route: Decodable { var target: String }

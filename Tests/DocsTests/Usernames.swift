@@ -1,7 +1,7 @@
 import FlotillaCoding
 import FlotillaEmbedded
 
-/// The state machine of README.md and docs/getting-started.md.
+/// The state machine of README.md and docs/start/swift-service.md.
 struct Usernames: CodableMachine {
     enum Command: FlotillaCodable { case claim(name: String) }
     var taken: Set<String> = []

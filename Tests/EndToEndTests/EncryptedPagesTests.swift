@@ -2,7 +2,7 @@ import FlotillaTestNode
 import Foundation
 import Testing
 
-/// The pages of exporter and archiver with certificates, as docs/security.md sets them up.
+/// The pages of exporter and archiver with certificates, as docs/operate/security.md sets them up.
 @Suite(.serialized, .withoutCertificates("its fleets have certificates of their own"))
 struct EncryptedPagesTests {
     private let folder = NSTemporaryDirectory() + "flotilla-pages-\(UUID().uuidString)"

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// The certificates of a fleet, and an access file that gives each program the right that docs/security.md gives it, and no
+/// The certificates of a fleet, and an access file that gives each program the right that docs/operate/security.md gives it, and no
 /// other. Programs that a test starts find theirs in their environment.
 ///
 /// Fleets of tests with the trait `.certificates` have them. `FLOTILLA_TEST_CERTS=1` gives them to the fleets of all tests.

@@ -476,7 +476,7 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchiverfailing
-          summary: "The archiver has been failing for half an hour"
+          summary: "The archiver has failed repeatedly in the last half hour"
           description: >-
             {{ $value | humanize }} failures in the last fifteen minutes; its log names the cluster and the cause.
             Snapshots that are archived stay as they are.

@@ -2,7 +2,7 @@
 ///
 /// **A frame** is 16 bytes of `FrameHeader` and a body. A connection carries nothing but frames, in both directions.
 /// All numbers are little-endian. Bytes left over at the end of a body are skipped, so that a newer minor version can
-/// add fields. docs/client-protocol.md and Libraries/NodeProtocol.md describe every body.
+/// add fields. docs/internals/client-protocol.md and Libraries/NodeProtocol.md describe every body.
 ///
 /// A connection starts with `hello` from the side that dialled and `welcome` from the other side (`Hello`). Three kinds
 /// of conversation follow, all on the node's one port:

@@ -3,7 +3,7 @@ import GRDB
 
 /// The archive: an SQLite database with snapshots and stretches of logs, in compressed pieces.
 ///
-/// `docs/archive-format.md` describes it for other programs. Several processes may have it open. A writer waits for
+/// `docs/internals/archive-format.md` describes it for other programs. Several processes may have it open. A writer waits for
 /// another writer for up to the busy timeout, and readers see only committed data.
 package struct ArchiveDatabase: Sendable {
     /// What an archive is opened for.
