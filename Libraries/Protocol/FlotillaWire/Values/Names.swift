@@ -80,7 +80,7 @@ public struct ServerID: Hashable, Comparable, Sendable, CustomStringConvertible 
 
     /// Throws if `name` breaks the rule for names.
     public init(name: String, node: NodeName) throws(NameError) {
-        try NameRule.check(name, as: "member name")
+        try NameRule.check(name, as: "server name")
         self.name = name
         self.node = node
     }
@@ -96,7 +96,7 @@ public struct ServerID: Hashable, Comparable, Sendable, CustomStringConvertible 
         // Not by characters: some scalars of a name form one with the `@` beside them.
         let parts = text.unicodeScalars.split(separator: "@", omittingEmptySubsequences: false)
         guard parts.count == 2 else {
-            throw NameError(kind: "member", reason: "'\(text)' is not in the form name@node")
+            throw NameError(kind: "server", reason: "'\(text)' is not written name@node")
         }
         try self.init(name: String(parts[0]), node: NodeName(String(parts[1])))
     }
@@ -125,7 +125,7 @@ public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
         guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]),
             text[text.index(after: colon)...].utf8.allSatisfy({ $0 != UInt8(ascii: "+") && $0 != UInt8(ascii: "-") })
         else {
-            throw NameError(kind: "address", reason: "'\(text)' is not in the form host:port")
+            throw NameError(kind: "address", reason: "'\(text)' is not written host:port")
         }
         var host = text[..<colon]
         if host.hasPrefix("["), host.hasSuffix("]") { host = host.dropFirst().dropLast() }
