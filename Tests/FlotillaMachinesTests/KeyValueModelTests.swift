@@ -23,7 +23,8 @@ struct KeyValueModelTests {
 
     private func check(_ runner: Runner, _ model: Model, _ generator: inout SeededGenerator) {
         #expect(runner.ask(.count) == .count(model.pairs.count))
-        #expect(runner.listing(prefix: [], limit: 17) == model.items())
+        let items = model.items()
+        #expect(runner.listing(prefix: [], limit: 17) == items)
         let bytes = model.pairs.reduce(0) { $0 + $1.key.bytes.count + $1.value.value.readableBytes }
         #expect(
             runner.machine.overview == [
@@ -34,7 +35,7 @@ struct KeyValueModelTests {
             let expected = model.pairs[key].map { KeyValue.Item(key: key, value: $0.value, index: $0.index) }
             #expect(runner.ask(.get(key)) == expected.map { .item($0) } ?? .notFound)
             let prefix = Array(key.bytes.prefix(Int.random(in: 0...key.bytes.count, using: &generator)))
-            #expect(runner.listing(prefix: prefix, limit: 5) == model.items(prefix: prefix))
+            #expect(runner.listing(prefix: prefix, limit: 5) == items.filter { $0.key.bytes.starts(with: prefix) })
         }
     }
 

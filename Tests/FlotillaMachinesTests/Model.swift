@@ -16,9 +16,8 @@ struct Model {
         }
     }
 
-    func items(prefix: [UInt8] = []) -> [KeyValue.Item] {
-        pairs.filter { $0.key.bytes.starts(with: prefix) }
-            .map { KeyValue.Item(key: $0.key, value: $0.value.value, index: $0.value.index) }
+    func items() -> [KeyValue.Item] {
+        pairs.map { KeyValue.Item(key: $0.key, value: $0.value.value, index: $0.value.index) }
             .sorted { $0.key.bytes.lexicographicallyPrecedes($1.key.bytes) }
     }
 

@@ -1,5 +1,6 @@
 import FlotillaSimulation
 import FlotillaStorage
+import NIOCore
 import Testing
 
 #if canImport(Glibc)
@@ -152,6 +153,10 @@ struct DiskFaultTests {
     }
 
     @Test func `damage at rest spares the last write, what is not durable and the header`() throws {
+        // Unoptimised code compares buffers much faster than arrays.
+        func block(_ number: Int, of bytes: [UInt8]) -> ByteBuffer {
+            ByteBuffer(bytes: bytes[(number * 4_096)..<((number + 1) * 4_096)])
+        }
         var places: Set<Int> = []
         for seed in 1...200 as ClosedRange<UInt64> {
             for kind in DiskDamage.allCases {
@@ -170,12 +175,13 @@ struct DiskFaultTests {
                 let before = try #require(world.disk.contents("/wal/1.wal"))
                 #expect(world.disk.damageAtRest(kind, using: &random) != nil)
                 let after = try #require(world.disk.contents("/wal/1.wal"))
-                let changed = before.indices.filter { before[$0] != after[$0] }
+                try #require(before.count == 8 * 4_096 && after.count == before.count)
+                let changed = (0..<8).filter { block($0, of: before) != block($0, of: after) }
                 #expect(!changed.isEmpty)
-                #expect(changed.allSatisfy { 4_096..<4 * 4_096 ~= $0 })
+                #expect(changed.allSatisfy { 1..<4 ~= $0 })
                 let durable = try #require(world.disk.durableContents("/wal/1.wal"))
-                #expect(durable[..<(5 * 4_096)] == after[..<(5 * 4_096)])
-                places.formUnion(changed.map { $0 / 4_096 })
+                #expect((0..<5).allSatisfy { block($0, of: durable) == block($0, of: after) })
+                places.formUnion(changed)
             }
         }
         #expect(places == [1, 2, 3])

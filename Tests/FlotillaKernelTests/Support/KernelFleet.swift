@@ -204,10 +204,14 @@ final class KernelFleet {
         checkLists(of: node)
         let output = node.kernel.output
         node.kernel.output = Kernel.Output()
+        if let failure = output.failure { node.failure = failure }
+        // Most turns have no output, and unoptimised code is slow even with empty arrays.
+        let reports: Int = output.events.count + output.healing.count + output.warnings.count + output.calls.count
+        let writes: Int = output.jobs.count + output.settledDeletions.count + output.records.count
+        if reports + writes + output.links.count + output.dials.count == 0 { return more }
         node.events += output.events
         node.healing += output.healing
         node.warnings += output.warnings
-        if let failure = output.failure { node.failure = failure }
         let wasNoted = take(output.jobs, of: node)
         node.calls += output.calls
         node.settledDeletions += output.settledDeletions
@@ -324,8 +328,8 @@ final class KernelFleet {
             wire.bytes = ByteBuffer()
         }
         var delivered = false
-        while let next = wire.late.first, next.due <= now {
-            wire.late.removeFirst()
+        while wire.late.count > 0, wire.late[0].due <= now {
+            let next = wire.late.removeFirst()
             delivered = true
             var bytes = next.bytes
             switch wire.to {
