@@ -1,6 +1,8 @@
 // swift-tools-version:6.2
 import PackageDescription
 
+// MARK: Products of other packages
+
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
 let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
 let nioTLS = Target.Dependency.product(name: "NIOTLS", package: "swift-nio")
@@ -19,8 +21,8 @@ let signals = Target.Dependency.product(name: "UnixSignals", package: "swift-ser
 let metrics = Target.Dependency.product(name: "Metrics", package: "swift-metrics")
 let tracing = Target.Dependency.product(name: "Tracing", package: "swift-distributed-tracing")
 
-/// A product that only the services need, and what goes with them: examples and tests. Who depends on this package with
-/// `traits: []` does not fetch it. That holds for a package as long as nothing outside this list uses it.
+/// A product that only services, examples and tests use. An application that depends on Flotilla with `traits: []` does
+/// not fetch the product's package, provided that every use of that package goes through this function.
 func service(_ product: String, of package: String) -> Target.Dependency {
     .product(name: product, package: package, condition: .when(traits: ["Services"]))
 }
@@ -36,73 +38,77 @@ let protobuf = service("SwiftProtobuf", of: "swift-protobuf")
 let nioHPACK = service("NIOHPACK", of: "swift-nio-http2")
 let histogram = service("Histogram", of: "hdrhistogram-swift")
 
-// Switch: `make test` builds optimised code with the checks of a debug build, and takes warnings for errors.
-let isTested = Context.environment["FLOTILLA_TESTED"] != nil
-// Switch: `make demo`, `make cluster` and `make test FILTER=…` build only these targets, and what they need.
-let wantedTargets = Context.environment["FLOTILLA_TARGETS"]?.split(separator: ",").map(String.init)
-// Switch: adds `flotilla-etcd`. It is no trait, because applications that name no traits must not fetch its packages.
-let hasGateway = isTested || Context.environment["FLOTILLA_WITH_ETCD"] != nil
-// Switch: `make simulate-coverage` counts the lines of these libraries.
-let counted = Context.environment["FLOTILLA_COUNTED"]?.split(separator: " ").map(String.init) ?? []
+// MARK: Compiler settings
 
-func inRelease(_ flags: String...) -> [SwiftSetting] { [.unsafeFlags(flags, .when(configuration: .release))] }
+/// Flags for release builds, optionally only with a trait. Since Swift 6.2, a dependency may have such flags.
+func inRelease(with trait: String? = nil, _ flags: String...) -> [SwiftSetting] {
+    [.unsafeFlags(flags, .when(configuration: .release, traits: trait.map { [$0] }))]
+}
 
-// Xcode and SwiftPM's new build system refuse warnings as errors in a package that others depend on.
-let tested = [.treatAllWarnings(as: .error)] + inRelease("-enable-testing", "-assert-config", "Debug")
-let swift: [SwiftSetting] =
+let common: [SwiftSetting] =
     [
         .swiftLanguageMode(.v6),
         .enableUpcomingFeature("ExistentialAny"),
         .enableUpcomingFeature("MemberImportVisibility"),
-    ] + (isTested ? tested : [])
-// Checks of overlapping accesses are a third of what a single command costs, so only tests have them. Since Swift 6.2
-// this flag keeps nobody from depending on the package.
-let hot = swift + (isTested ? [] : inRelease("-enforce-exclusivity=unchecked"))
-// Tests, services and examples compile in half the time without optimisation.
-let outer = swift + (isTested ? inRelease("-Onone") : [])
-let counting = inRelease("-profile-generate", "-profile-coverage-mapping")
+    ] + inRelease(with: "TestBuild", "-warnings-as-errors", "-enable-testing", "-assert-config", "Debug")
+/// For code that every command passes through. Exclusivity checks are a third of the cost of a single command, so only
+/// the test build has them. The later flag overrides the earlier flag.
+let hot = inRelease("-enforce-exclusivity=unchecked") + inRelease(with: "TestBuild", "-enforce-exclusivity=checked")
+/// For services, examples and tests, which compile in half the time without optimisation.
+let unoptimisedInTests = inRelease(with: "TestBuild", "-Onone")
+/// For the libraries whose lines `make simulate-coverage` counts, and for the libraries that inline their code.
+let counted = inRelease(with: "Coverage", "-profile-generate", "-profile-coverage-mapping")
 
-/// A library in a group of `Libraries`. It is hot if every command passes through it.
-func library(_ name: String, in group: String, _ dependencies: [Target.Dependency], isHot: Bool = false) -> Target {
+// MARK: Targets
+
+/// A library in a group of `Libraries`.
+func library(
+    _ name: String, in group: String, _ dependencies: [Target.Dependency], settings: [SwiftSetting] = []
+) -> Target {
     .target(
-        name: name, dependencies: dependencies, path: "Libraries/\(group)/\(name)",
-        swiftSettings: (isHot ? hot : swift) + (counted.contains(name) ? counting : []))
+        name: name, dependencies: dependencies, path: "Libraries/\(group)/\(name)", swiftSettings: common + settings)
 }
 
 /// A library that is part of a service, of an example or of the tests.
-func part(_ name: String, in folder: String, _ dependencies: [Target.Dependency], isHot: Bool = false) -> Target {
-    .target(name: name, dependencies: dependencies, path: folder, swiftSettings: isHot && !isTested ? hot : outer)
+func part(
+    _ name: String, in folder: String, _ dependencies: [Target.Dependency], settings: [SwiftSetting] = []
+) -> Target {
+    .target(name: name, dependencies: dependencies, path: folder, swiftSettings: common + unoptimisedInTests + settings)
 }
 
 func program(_ name: String, in folder: String, _ dependencies: [Target.Dependency]) -> Target {
-    .executableTarget(name: name, dependencies: dependencies, path: folder, swiftSettings: outer)
+    .executableTarget(name: name, dependencies: dependencies, path: folder, swiftSettings: common + unoptimisedInTests)
 }
 
 func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
-    .testTarget(name: name, dependencies: dependencies, path: "Tests/\(name)", swiftSettings: outer)
+    .testTarget(
+        name: name, dependencies: dependencies + ["TestSupport"], path: "Tests/\(name)",
+        swiftSettings: common + unoptimisedInTests)
 }
 
-// A library imports only those that come before it.
+// A library imports only the libraries that precede it.
 let libraries: [Target] = [
     .target(name: "CFlotilla", path: "Libraries/Protocol/CFlotilla", cSettings: [.define("_GNU_SOURCE")]),
-    library("FlotillaWire", in: "Protocol", ["CFlotilla", nioCore], isHot: true),
-    // Text as people type and save it.
+    library("FlotillaWire", in: "Protocol", ["CFlotilla", nioCore], settings: hot),
+    // Decoding of text files, arguments and environment variables.
     library("FlotillaText", in: "Protocol", ["FlotillaWire"]),
     library("FlotillaAccess", in: "Protocol", ["FlotillaWire"]),
-    library("FlotillaConsensus", in: "Node", ["FlotillaWire"], isHot: true),
-    library("FlotillaStorage", in: "Node", ["FlotillaWire", "CFlotilla", nioCore, deque], isHot: true),
-    library("FlotillaMachine", in: "StateMachines", ["FlotillaWire", nioCore], isHot: true),
-    library("FlotillaMachines", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, deque], isHot: true),
+    library("FlotillaConsensus", in: "Node", ["FlotillaWire"], settings: hot + counted),
+    library("FlotillaStorage", in: "Node", ["FlotillaWire", "CFlotilla", nioCore, deque], settings: hot + counted),
+    library("FlotillaMachine", in: "StateMachines", ["FlotillaWire", nioCore], settings: hot + counted),
     library(
-        "FlotillaCoding", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, hashTrees], isHot: true),
+        "FlotillaMachines", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, deque],
+        settings: hot + counted),
+    library(
+        "FlotillaCoding", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, hashTrees], settings: hot),
     library(
         "FlotillaKernel", in: "Node",
         [
             "FlotillaWire", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine", nioCore, deque,
             heap,
-        ], isHot: true),
+        ], settings: hot + counted),
     library("FlotillaDNS", in: "Protocol", [nioCore, nioPosix]),
-    // Certificates, keys and TLS, for whatever connects or is connected to.
+    // Certificates, keys and TLS, for clients and servers.
     library(
         "FlotillaSecurity", in: "Protocol",
         ["FlotillaAccess", "FlotillaWire", nioCore, nioEmbedded, nioSSL, nioTLS, x509, crypto, asn1, deque]),
@@ -112,13 +118,13 @@ let libraries: [Target] = [
             "FlotillaKernel", "FlotillaAccess", "FlotillaDNS", "FlotillaSecurity", "FlotillaWire",
             "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine", "CFlotilla", nioCore, nioPosix, logging,
             lifecycle,
-        ], isHot: true),
+        ], settings: hot),
     library(
         "FlotillaSimulation", in: "Node",
         [
             "FlotillaKernel", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
             "FlotillaMachines", "FlotillaWire", nioCore, heap, deque,
-        ], isHot: true),
+        ], settings: hot + counted),
     library(
         "FlotillaTesting", in: "StateMachines",
         [
@@ -131,14 +137,14 @@ let libraries: [Target] = [
             "FlotillaDNS", "FlotillaSecurity", "FlotillaWire", "FlotillaMachine", "FlotillaMachines", nioCore,
             nioPosix,
             deque, logging,
-        ], isHot: true),
+        ], settings: hot),
     library(
         "FlotillaStore", in: "SDK",
         [
             "FlotillaClient", "FlotillaText", "FlotillaNode", "FlotillaMachine", "FlotillaMachines", "FlotillaWire",
             nioCore, logging,
         ]),
-    // What an application imports: the client, with calls for each of the machines that ship.
+    // What an application imports: the client, with calls for each built-in state machine.
     library(
         "Flotilla", in: "SDK",
         [
@@ -206,9 +212,6 @@ let services: [Target] = [
         ]),
     program("FlotillaExporterCommand", in: "Services/exporter/Main", ["FlotillaExporter", "FlotillaServing"]),
     program("FlotillaCommand", in: "Services/ctl/Main", ["FlotillaControl"]),
-]
-
-let gateway: [Target] = [
     part("EtcdMessages", in: "Services/etcd/Messages", [protobuf]),
     part(
         "FlotillaEtcd", in: "Services/etcd/Gateway",
@@ -217,23 +220,14 @@ let gateway: [Target] = [
             "FlotillaText",
             "CFlotilla", protobuf, nioHPACK, hummingbird, hummingbirdCore, arguments, lifecycle, logging, nioCore,
             nioPosix, crypto, deque,
-        ], isHot: true),
+        ], settings: hot),
     program("FlotillaEtcdCommand", in: "Services/etcd/Main", ["FlotillaEtcd", "FlotillaServing"]),
-    tests(
-        "FlotillaEtcdTests",
-        ["FlotillaEtcd", "EtcdMessages", "Flotilla", "FlotillaServing", protobuf, arguments, nioPosix]),
-]
-let gatewayProducts: [Product] = [.executable(name: "flotilla-etcd", targets: ["FlotillaEtcdCommand"])]
-let gatewayPackages: [Package.Dependency] = [
-    .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
-    .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
 ]
 
 let shop: [Target.Dependency] = [
     "FlotillaCoding", "FlotillaEmbedded", "FlotillaMachine", arguments, hummingbird, lifecycle, logging,
 ]
 
-// What docs/state-machines.md is about, and applications to look at.
 let examples: [Target] = [
     part("Hall", in: "Examples/hall", ["FlotillaCoding", "FlotillaMachine"]),
     part("Seats", in: "Examples/seats/Seats", ["FlotillaMachine", "FlotillaWire", nioCore]),
@@ -354,6 +348,9 @@ let testTargets: [Target] = [
             lifecycle, logging, memoryLogging, nioCore, nioPosix, nioSSL, x509,
         ]),
     tests(
+        "FlotillaEtcdTests",
+        ["FlotillaEtcd", "EtcdMessages", "Flotilla", "FlotillaServing", protobuf, arguments, nioPosix]),
+    tests(
         "EndToEndTests",
         [
             "FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", "FlotillaCommand",
@@ -361,28 +358,62 @@ let testTargets: [Target] = [
             "FlotillaSimulateCommand", "TrapNode", "Jobs", "Seats", "SeatsNode", "Accounts", "Bank", "BankNode",
             "ShopServer", "NextShop", "FlotillaCoding",
             "Flotilla", "FlotillaSecurity", "FlotillaTestNode", "LockWorker", "TenantHost", nioCore, nioPosix,
-            "LeaseUser", "Discovery",
-        ] + (hasGateway ? ["FlotillaEtcdCommand"] : [])),
+            "LeaseUser", "Discovery", "FlotillaEtcdCommand",
+        ]),
     // A program with a node in its process, for the soak test.
     program("TenantHost", in: "Tests/TenantHost", ["Flotilla", "FlotillaEmbedded", "FlotillaKernel"]),
     // A program that holds locks or works on a queue, for the soak test.
     program("LeaseUser", in: "Tests/LeaseUser", ["Flotilla", lifecycle, logging, signals]),
-    // A node whose machine ends its process, for the tests of what follows from that.
+    // A node whose state machine crashes the process.
     program(
         "TrapNode", in: "Tests/TrapNode",
         [
             "FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", lifecycle, logging,
             signals,
         ]),
-    // A node that follows a script, for the tests of everything that speaks to nodes.
+    // Traits that schedule and skip tests, and the sizes of searches.
+    part("TestSupport", in: "Tests/TestSupport", []),
+    tests("TestSupportTests", []),
+    // A scripted node, for the tests of clients.
     part("FlotillaTestNode", in: "Tests/FlotillaTestNode", ["FlotillaMachine", "FlotillaWire", nioCore, nioPosix]),
 ]
+
+/// An application that was written for an earlier release. It is compiled as in a user's package: with default
+/// language settings, and without access to `package` declarations.
+func released(
+    _ name: String, at commit: String, _ dependencies: [Target.Dependency], settings: [SwiftSetting] = []
+) -> Target {
+    .executableTarget(
+        name: "Released\(name)", dependencies: dependencies, path: "Tests/Released/\(commit)/Examples/\(name)",
+        packageAccess: false, swiftSettings: unoptimisedInTests + settings)
+}
+
+let releasedApplications: [Target] = [
+    released("Jobs", at: "cce3636", ["FlotillaClient", nioCore]),
+    .target(
+        name: "ReleasedSeats", dependencies: ["FlotillaNode", nioCore], path: "Tests/Released/cce3636/Examples/Seats",
+        packageAccess: false, swiftSettings: unoptimisedInTests),
+    released(
+        "SeatsNode", at: "cce3636", ["ReleasedSeats", "FlotillaNode", logging, lifecycle, signals],
+        // Without the alias, `import Seats` would find the current example.
+        settings: [.unsafeFlags(["-module-alias", "Seats=ReleasedSeats"])]),
+    released("Office", at: "4a5ec97", ["Flotilla"]),
+    released("Stamps", at: "4a5ec97", ["FlotillaCoding", nioCore]),
+    released("Hotel", at: "4a5ec97", ["FlotillaEmbedded", "FlotillaCoding", logging, lifecycle]),
+    released("Warehouse", at: "0712b7e", ["Flotilla"]),
+    released("Library", at: "0712b7e", ["FlotillaEmbedded", "FlotillaFoundation", logging]),
+    released(
+        "Bakery", at: "710bbee", ["FlotillaEmbedded", "FlotillaFoundation", "FlotillaResult", hashTrees, logging]),
+]
+
+// MARK: The package
 
 let products: [Product] = [
     .executable(name: "flotilla", targets: ["FlotillaCommand"]),
     .executable(name: "flotilla-node", targets: ["FlotillaNodeCommand"]),
     .executable(name: "flotilla-archiver", targets: ["FlotillaArchiverCommand"]),
     .executable(name: "flotilla-exporter", targets: ["FlotillaExporterCommand"]),
+    .executable(name: "flotilla-etcd", targets: ["FlotillaEtcdCommand"]),
     .executable(name: "flotilla-simulate", targets: ["FlotillaSimulateCommand"]),
     .library(name: "Flotilla", targets: ["Flotilla"]),
     .library(
@@ -408,7 +439,7 @@ let products: [Product] = [
     .library(
         name: "FlotillaNode",
         targets: ["FlotillaNode", "FlotillaKernel", "FlotillaMachine", "FlotillaMachines", "FlotillaWire"]),
-    // The heart of a node without anything that waits, to be driven by hand.
+    // The synchronous core of a node, for callers that provide their own event loop and I/O.
     .library(
         name: "FlotillaKernel",
         targets: [
@@ -417,34 +448,21 @@ let products: [Product] = [
         ]),
 ]
 
-/// The targets that are to be built, in their order.
-func wanted(_ all: [Target]) -> [Target] {
-    guard var open = wantedTargets else { return all }
-    var names: Set<String> = []
-    while let name = open.popLast() {
-        guard let target = all.first(where: { $0.name == name }), names.insert(name).inserted else { continue }
-        open += target.dependencies.compactMap { if case .byNameItem(let name, _) = $0 { name } else { nil } }
-    }
-    return all.filter { names.contains($0.name) }
-}
-
-let targets = wanted(libraries + services + (hasGateway ? gateway : []) + examples + testTargets)
-
-// Tests start programs by the names of the products.
-let wantedProducts = (products + (hasGateway ? gatewayProducts : [])).filter { product in
-    if wantedTargets == nil { return true }
-    guard let program = product as? Product.Executable else { return false }
-    return program.targets.allSatisfy { name in targets.contains { $0.name == name } }
-}
-
 let package = Package(
     name: "flotilla",
     platforms: [.macOS(.v15)],
-    products: wantedProducts,
+    products: products,
     traits: [
         .default(enabledTraits: ["Services"]),
         .trait(
             name: "Services", description: "The programs, such as flotilla-node, and the packages that only they need."),
+        .trait(
+            name: "TestBuild",
+            description: "For Flotilla's own tests: a release build with assertions, and with warnings as errors.",
+            enabledTraits: ["Services"]),
+        .trait(
+            name: "Coverage", description: "For Flotilla's own tests: counts the lines that the simulator executes.",
+            enabledTraits: ["Services"]),
     ],
     dependencies: [
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
@@ -464,6 +482,22 @@ let package = Package(
         .package(url: "https://github.com/groue/GRDB.swift", from: "7.10.0"),
         .package(url: "https://github.com/hummingbird-project/hummingbird", from: "2.28.1"),
         .package(url: "https://github.com/HdrHistogram/hdrhistogram-swift", from: "0.2.0"),
-    ] + (hasGateway ? gatewayPackages : []),
-    targets: targets
+        .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
+        .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
+    ],
+    targets: libraries + services + examples + testTargets + releasedApplications
 )
+
+// SwiftPM builds either one product or all products, and always all tests. FLOTILLA_TARGETS=A,B reduces the package to
+// these targets and their dependencies, so that `make demo` and `make test FILTER=…` compile only what they run.
+if var pending = Context.environment["FLOTILLA_TARGETS"]?.split(separator: ",").map(String.init) {
+    var needed: Set<String> = []
+    while let name = pending.popLast() {
+        guard let target = package.targets.first(where: { $0.name == name }), needed.insert(name).inserted else {
+            continue
+        }
+        pending += target.dependencies.compactMap { if case .byNameItem(let name, _) = $0 { name } else { nil } }
+    }
+    package.targets.removeAll { !needed.contains($0.name) }
+    package.products.removeAll { ($0 as? Product.Executable)?.targets.allSatisfy(needed.contains) != true }
+}

@@ -1,12 +1,11 @@
 // swift-tools-version:6.2
 import PackageDescription
 
-let swift: [SwiftSetting] =
-    [
-        .swiftLanguageMode(.v6),
-        .enableUpcomingFeature("ExistentialAny"),
-        .enableUpcomingFeature("MemberImportVisibility"),
-    ] + (Context.environment["FLOTILLA_TESTED"] == nil ? [] : [.treatAllWarnings(as: .error)])
+let swift: [SwiftSetting] = [
+    .swiftLanguageMode(.v6),
+    .enableUpcomingFeature("ExistentialAny"),
+    .enableUpcomingFeature("MemberImportVisibility"),
+]
 
 // A package of its own, so that nobody who uses the libraries builds it.
 let package = Package(

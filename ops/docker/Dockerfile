@@ -34,7 +34,7 @@ WORKDIR /src
 COPY . .
 RUN set -e; mkdir /out; \
     for product in flotilla flotilla-node flotilla-archiver flotilla-exporter flotilla-etcd; do \
-        FLOTILLA_WITH_ETCD=1 swift build -c release --static-swift-stdlib --product "$product"; \
+        swift build -c release --static-swift-stdlib --product "$product"; \
         install -s -m 0755 ".build/release/$product" /out/; \
     done
 
