@@ -2,10 +2,11 @@ import FlotillaCoding
 import FlotillaEmbedded
 import FlotillaTesting
 import Foundation
+import TestSupport
 import Testing
 
 /// The tests that docs/build/testing.md shows, and the upgrade of docs/build/changing-state-machines.md.
-@Suite(.timeLimit(.minutes(1))) struct TestingPageTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct TestingPageTests {
     @Test func `a name stays taken when the leader dies`() throws {
         let names = try TestCluster(of: Usernames.self)
         #expect(try names.process(.claim(name: "anna")))

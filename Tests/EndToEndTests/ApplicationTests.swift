@@ -1,8 +1,9 @@
 import Flotilla
+import TestSupport
 import Testing
 
 /// Applications that import nothing but `Flotilla`, while the processes of nodes are killed.
-@Suite(.serialized) struct ApplicationTests {
+@Suite(.serialized, .realProcesses) struct ApplicationTests {
     private static let rounds = 3
     private static let writers = 16
 

@@ -1,8 +1,9 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// Copies of archived snapshots that leave the machine.
-@Suite(.serialized) struct ArchiveCopyTests {
+@Suite(.serialized, .realProcesses) struct ArchiveCopyTests {
     @Test func `a cluster is restored from a copy that a command has taken away`() async throws {
         try await ArchiverStage.with(1) { stage in
             _ = try await stage.write(1...50)

@@ -1,8 +1,9 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// Archives and restores on disks that are full or read-only.
-@Suite(.serialized) struct ArchiveDiskTests {
+@Suite(.serialized, .realProcesses) struct ArchiveDiskTests {
     private let program = Binaries.path("flotilla-archiver").path(percentEncoded: false)
 
     @Test(.enabled(if: SmallDisk.isPossible))

@@ -1,10 +1,11 @@
 import FlotillaTestNode
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// A backup is fresh only if it is, whatever is wrong with nodes and names.
-@Suite(.serialized) struct ArchiveFreshnessTests {
+@Suite(.serialized, .realProcesses, .requires("curl")) struct ArchiveFreshnessTests {
     @Test func `a node that hangs stops the snapshots of no cluster`() async throws {
         try await ArchiverStage.with(3) { stage in
             let started = try await stage.flotilla("cluster", "start", "c", "--count", "8", "--members", "n1,n2,n3")

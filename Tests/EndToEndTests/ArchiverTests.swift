@@ -1,9 +1,10 @@
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// The archiver with real nodes.
-@Suite(.serialized) struct ArchiverTests {
+@Suite(.serialized, .realProcesses, .requires("python3")) struct ArchiverTests {
     @Test(.certificates) func `a cluster is archived while it runs, and restored under another name`() async throws {
         try await ArchiverStage.with(3) { stage in
             let archiver = try stage.startArchiver()

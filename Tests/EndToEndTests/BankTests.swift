@@ -1,10 +1,11 @@
 import Accounts
 import Flotilla
 import Foundation
+import TestSupport
 import Testing
 
 /// The bank of the examples, as processes.
-@Suite(.serialized, .withoutCertificates("its node takes no certificates"))
+@Suite(.serialized, .withoutCertificates("its node takes no certificates"), .realProcesses)
 struct BankTests {
     @Test func `no money is lost or made while leaders die, and the tellers know of every transfer`() async throws {
         try await StoreHosts.with(3, running: "BankNode") { hosts in

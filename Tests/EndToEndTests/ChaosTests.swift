@@ -3,6 +3,7 @@ import FlotillaMachine
 import FlotillaWire
 import Foundation
 import Synchronization
+import TestSupport
 import Testing
 
 /// Many clusters under load whose nodes are killed all the time, with files so small that log files are filled, flushed
@@ -10,7 +11,7 @@ import Testing
 ///
 /// `FLOTILLA_CHAOS_SECONDS` says for how long nodes are killed (20), `FLOTILLA_CHAOS_SEED` which and when (at random;
 /// the processes themselves follow no seed).
-@Suite(.serialized) struct ChaosTests {
+@Suite(.serialized, .realProcesses) struct ChaosTests {
     private static let flags = [
         "--command-max-bytes", "65536", "--wal-max-size-bytes", "524288", "--wal-max-files-behind", "3",
         "--flush-min-bytes", "8192", "--segment-max-entries", "64", "--snapshot-interval-bytes", "65536",

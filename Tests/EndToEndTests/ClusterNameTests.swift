@@ -1,9 +1,10 @@
 import Flotilla
 import Foundation
+import TestSupport
 import Testing
 
 /// One name is one cluster, whoever starts it and wherever.
-@Suite(.serialized) struct ClusterNameTests {
+@Suite(.serialized, .realProcesses, .requires("curl")) struct ClusterNameTests {
     /// The first page of a new exporter.
     private func scrape(_ fleet: LocalCluster) async throws -> String {
         try await ProgramProcess.Group.with(in: fleet.directory) { programs in

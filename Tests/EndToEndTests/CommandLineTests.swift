@@ -1,9 +1,10 @@
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// The command line against real nodes.
-@Suite(.serialized) struct CommandLineTests {
+@Suite(.serialized, .realProcesses) struct CommandLineTests {
     @Test(.certificates) func `a cluster is started, written, read and looked at`() async throws {
         try await LocalCluster.with(3) { cluster in
             let endpoints = cluster.endpointList

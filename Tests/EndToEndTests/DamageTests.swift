@@ -4,10 +4,11 @@ import FlotillaMachines
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// Bytes that change on the disks of real nodes.
-@Suite(.serialized) struct DamageTests {
+@Suite(.serialized, .realProcesses) struct DamageTests {
     private func put(_ numbers: Range<Int>, in store: ClusterClient<KeyValue>, bytes: Int = 1) async throws {
         for number in numbers {
             let value = ByteBuffer(string: "value \(number) " + String(repeating: "v", count: bytes))

@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// Whole clusters that are deleted while a node is down.
-@Suite(.serialized) struct DeletionTests {
+@Suite(.serialized, .realProcesses) struct DeletionTests {
     @Test func `a member that was down deletes itself when its node is back`() async throws {
         try await LocalCluster.with(3) { cluster in
             let endpoints = cluster.endpointList

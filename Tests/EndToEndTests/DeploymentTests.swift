@@ -1,8 +1,11 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// The files that tell container engines and systemd what to run.
-@Suite(.enabled(if: SmallDisk.isPossible, "no network of one's own can be made here"))
+@Suite(
+    .enabled(if: SmallDisk.isPossible, "no network of one's own can be made here"), .realProcesses,
+    .requiresOptimisedBuild)
 struct DeploymentTests {
     @Test func `fleets of the shipped files serve, and each process has its own key and the least rights`()
         async throws

@@ -1,8 +1,9 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// Clusters that were deleted by mistake.
-@Suite struct DiscardedClusterTests {
+@Suite(.realProcesses) struct DiscardedClusterTests {
     /// One has a snapshot and segments, the other only a log that is in memory.
     ///
     /// A node keeps deleted servers only while a fifth of its disk is free, so this one has a file system of its own.

@@ -4,10 +4,13 @@ import FlotillaWire
 import Foundation
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 /// Node processes with certificates, and what happens when certificates and rights change while they run.
-@Suite(.serialized, .timeLimit(.minutes(4)), .withoutCertificates("its fleets have certificates of their own"))
+@Suite(
+    .serialized, .timeLimit(.minutes(4)), .withoutCertificates("its fleets have certificates of their own"),
+    .realProcesses)
 struct EncryptedFleetTests {
     @Test func `openssl gets in with TLS 1.3 and a certificate, and not otherwise`() async throws {
         try await CertificateFolder.with { certificates in

@@ -1,9 +1,12 @@
 import FlotillaTestNode
 import Foundation
+import TestSupport
 import Testing
 
 /// The pages of exporter and archiver with certificates, as docs/operate/security.md sets them up.
-@Suite(.serialized, .withoutCertificates("its fleets have certificates of their own"))
+@Suite(
+    .serialized, .withoutCertificates("its fleets have certificates of their own"), .realProcesses,
+    .requires("curl", "prometheus", "promtool"))
 struct EncryptedPagesTests {
     private let folder = NSTemporaryDirectory() + "flotilla-pages-\(UUID().uuidString)"
     private var authority: String { "\(folder)/client/exporter/ca.crt" }

@@ -1,10 +1,11 @@
 import FlotillaTestNode
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// The exporter with real nodes, and with a real Prometheus.
-@Suite(.serialized) struct ExporterTests {
+@Suite(.serialized, .realProcesses, .requires("curl", "prometheus", "promtool", "python3")) struct ExporterTests {
     private struct Stage {
         let cluster: LocalCluster
         let programs: ProgramProcess.Group

@@ -1,5 +1,6 @@
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 #if canImport(Glibc)
@@ -7,7 +8,7 @@ import Testing
 #endif
 
 /// Commands that are given to some node of a fleet, whichever has what they are about.
-@Suite(.serialized) struct FleetTests {
+@Suite(.serialized, .realProcesses) struct FleetTests {
     /// Starts clusters on one, two and three of three nodes.
     private func withClusters(_ body: (LocalCluster) async throws -> Void) async throws {
         try await LocalCluster.with(3) { cluster in

@@ -4,10 +4,11 @@ import FlotillaMachines
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// What was acknowledged survives the death of processes.
-@Suite(.serialized) struct KillTests {
+@Suite(.serialized, .realProcesses) struct KillTests {
     private enum Victim: CaseIterable {
         case leader
         case follower

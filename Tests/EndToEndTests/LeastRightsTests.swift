@@ -1,8 +1,9 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// Each command works with the permission that docs/reference/security.md names for it, and needs no other.
-@Suite(.serialized, .withoutCertificates("its fleets have certificates of their own"))
+@Suite(.serialized, .withoutCertificates("its fleets have certificates of their own"), .realProcesses)
 struct LeastRightsTests {
     /// The table of docs/reference/security.md: for each command a client, such as `read` or `admin-all`.
     private let clients: [String: String]

@@ -1,5 +1,6 @@
 import Flotilla
 import Foundation
+import TestSupport
 import Testing
 
 #if canImport(Glibc)
@@ -7,7 +8,7 @@ import Testing
 #endif
 
 /// `flotilla lock NAME -- COMMAND`, as scripts use it.
-@Suite(.serialized) struct LockCommandTests {
+@Suite(.serialized, .realProcesses, .requires("python3")) struct LockCommandTests {
     private static let flags = ["--session-lease-seconds", "5"]
 
     private func withLocks(_ body: (LocalCluster, ProgramProcess.Group) async throws -> Void) async throws {

@@ -1,9 +1,10 @@
 import Flotilla
 import Foundation
+import TestSupport
 import Testing
 
 /// The workers of the examples, of which one leads, as processes.
-@Suite(.serialized) struct LockTests {
+@Suite(.serialized, .realProcesses) struct LockTests {
     @Test func `when the worker that leads is killed, the next takes over with a higher token`() async throws {
         try await withWorkers { cluster, _, work, workers in
             for (leading, next) in [("w1", "w2"), ("w2", "w3")] {

@@ -3,10 +3,11 @@ import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// Many clusters on few nodes: they start, elect, take commands, and are all there after a kill.
-@Suite(.serialized) struct ManyClustersTests {
+@Suite(.serialized, .realProcesses) struct ManyClustersTests {
     private func check(nodes: Int, clusters: Int) async throws {
         try await LocalCluster.with(nodes) { cluster in
             let client = try await cluster.client(timeout: .seconds(60))

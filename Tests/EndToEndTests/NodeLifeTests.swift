@@ -4,10 +4,11 @@ import FlotillaMachines
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// How a node process begins and ends, and what it says when it can't begin.
-@Suite(.serialized) struct NodeLifeTests {
+@Suite(.serialized, .realProcesses) struct NodeLifeTests {
     private func withDirectory<Value>(_ body: (URL) async throws -> Value) async throws -> Value {
         let directory = URL(filePath: NSTemporaryDirectory()).appending(path: "flotilla-life-\(UUID().uuidString)")
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)

@@ -3,10 +3,11 @@ import FlotillaMachines
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// A node whose process may have few files open. Each connection is one of them.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct OpenFilesTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realProcesses) struct OpenFilesTests {
     /// Connects to a port of this host, and says nothing.
     private func openConnection(to port: UInt16) throws -> Int32 {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)

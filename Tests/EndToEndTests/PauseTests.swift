@@ -4,10 +4,11 @@ import FlotillaMachines
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// A leader that is stopped and goes on later must do no harm.
-@Suite(.serialized) struct PauseTests {
+@Suite(.serialized, .realProcesses) struct PauseTests {
     @Test func `a stopped leader is replaced, and later neither loses a write nor reads a stale value`() async throws {
         try await LocalCluster.with(3) { cluster in
             let client = try await cluster.client()

@@ -1,8 +1,9 @@
 import Foundation
+import TestSupport
 import Testing
 
 /// These tests start hundreds of programs from one process.
-@Suite struct ProcessFilesTests {
+@Suite(.realProcesses) struct ProcessFilesTests {
     @Test func `a program that was run leaves no file open in the tests`() async throws {
         let result = try await run("/bin/readlink", ["/proc/self/fd/1", "/proc/self/fd/2"])
         let files = result.output.split(separator: "\n")

@@ -4,10 +4,11 @@ import FlotillaWire
 import Foundation
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 /// A queue with real processes: what effects are for.
-@Suite(.serialized) struct QueueTests {
+@Suite(.serialized, .realProcesses) struct QueueTests {
     @Test func `messages are added, taken, settled and given back from the command line`() async throws {
         try await LocalCluster.with(3) { cluster in
             func queue(_ arguments: String...) async throws -> ToolResult {

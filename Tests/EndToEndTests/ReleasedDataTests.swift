@@ -1,10 +1,11 @@
 import Flotilla
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// Nodes and archivers go on with what those of a released version left.
-@Suite(.serialized) struct ReleasedDataTests {
+@Suite(.serialized, .realProcesses, .requires("xz")) struct ReleasedDataTests {
     static let releases = ["cce3636", "4a5ec97", "0712b7e", "710bbee"]
 
     private func with(

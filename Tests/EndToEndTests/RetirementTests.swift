@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// Nodes that are decommissioned and forgotten. No cluster gets smaller, and the commands say only what is true.
-@Suite(.serialized) struct RetirementTests {
+@Suite(.serialized, .realProcesses) struct RetirementTests {
     @Test func `two nodes are retired at once, and get no member back`() async throws {
         try await LocalCluster.with(6) { fleet in
             try await fleet.must("cluster start c --members n1,n2,n3 --count 4")

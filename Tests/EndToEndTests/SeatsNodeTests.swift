@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaWire
 import Foundation
 import Seats
+import TestSupport
 import Testing
 
 /// The machine and the node of the tutorial, as processes.
-@Suite(.serialized, .withoutCertificates("its node takes no certificates"))
+@Suite(.serialized, .withoutCertificates("its node takes no certificates"), .realProcesses)
 struct SeatsNodeTests {
     @Test func `a seat is sold once, whoever leads, and its buyer's node may die meanwhile`() async throws {
         try await LocalCluster.with(3, program: "SeatsNode") { cluster in

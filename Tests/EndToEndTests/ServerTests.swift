@@ -1,9 +1,10 @@
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// Single servers and stores, as an operator sees them.
-@Suite(.serialized) struct ServerTests {
+@Suite(.serialized, .realProcesses) struct ServerTests {
     @Test func `a server is stopped, started, deleted and replaced from the command line`() async throws {
         try await LocalCluster.with(3) { cluster in
             func run(_ arguments: String...) async throws -> ToolResult {

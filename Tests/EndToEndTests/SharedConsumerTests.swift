@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// A client that consumes a queue more than once: for the queue it is one consumer.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct SharedConsumerTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realProcesses) struct SharedConsumerTests {
     private func withJobs(_ count: Int, _ body: (ClusterClient<Queue>) async throws -> Void) async throws {
         try await LocalCluster.with(1) { cluster in
             let client = try await cluster.client()

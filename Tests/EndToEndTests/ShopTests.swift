@@ -2,12 +2,13 @@ import Flotilla
 import FlotillaCoding
 import FlotillaTestNode
 import Foundation
+import TestSupport
 import Testing
 
 @testable import NextShop
 
 /// The shop of the examples, as three processes that are used by HTTP.
-@Suite(.serialized, .withoutCertificates("its nodes take no certificates"))
+@Suite(.serialized, .withoutCertificates("its nodes take no certificates"), .realProcesses, .requires("curl"))
 struct ShopTests {
     private let ports: [UInt16]
 

@@ -4,10 +4,12 @@ import FlotillaWire
 import Foundation
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 /// A node whose disk is full refuses commands, does everything else, and goes on by itself once there is room.
-@Suite(.serialized, .enabled(if: SmallDisk.isPossible, "no file system of one's own can be mounted here"))
+@Suite(
+    .serialized, .enabled(if: SmallDisk.isPossible, "no file system of one's own can be mounted here"), .realProcesses)
 struct SmallDiskTests {
     private static let flags = [
         "--command-max-bytes", "65536", "--wal-max-size-bytes", "1048576", "--snapshot-interval-bytes", "1048576",

@@ -3,10 +3,11 @@ import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// A state machine that ends the process of its node.
-@Suite(.serialized, .withoutCertificates("its node takes no certificates"))
+@Suite(.serialized, .withoutCertificates("its node takes no certificates"), .realProcesses)
 struct TrapTests {
     /// The messages of the node's machine `Picky`.
     private struct Numbers: StateMachine {

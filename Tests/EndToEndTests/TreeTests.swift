@@ -1,9 +1,10 @@
 import Flotilla
 import Foundation
+import TestSupport
 import Testing
 
 /// A tree through the command line and the example.
-@Suite struct TreeTests {
+@Suite(.realProcesses) struct TreeTests {
     @Test func `the commands for keys work on a tree, and its history survives a restart`() async throws {
         try await LocalCluster.with(3) { fleet in
             try await fleet.must("cluster start kv --machine tree --members n1,n2,n3 --set first-revision=10")

@@ -1,9 +1,10 @@
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// Node processes that wait for an operator before clusters run newer versions of their machines.
-@Suite(.serialized) struct UpgradeTests {
+@Suite(.serialized, .realProcesses) struct UpgradeTests {
     @Test func `an upgrade is finished when all nodes answer, or without those that don't`() async throws {
         try await LocalCluster.with(3, flags: ["--machine-upgrade", "manual"]) { cluster in
             func upgrade(_ arguments: String...) async throws -> ToolResult {

@@ -2,11 +2,12 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
-@Suite(.timeLimit(.minutes(1))) struct AbsentNodeTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct AbsentNodeTests {
     @Test func `a restore onto nodes that don't know each other says so, before anything is made`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)

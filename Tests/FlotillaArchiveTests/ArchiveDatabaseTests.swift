@@ -4,11 +4,12 @@ import Foundation
 import GRDB
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
-@Suite struct ArchiveDatabaseTests {
+@Suite(.realTime) struct ArchiveDatabaseTests {
     @Test func `the reserve lies beside the file that a link leads to`() throws {
         let shelf = try Shelf()
         let (link, target) = (shelf.path + ".link", shelf.path + ".target")

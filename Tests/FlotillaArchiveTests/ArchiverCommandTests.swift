@@ -4,11 +4,12 @@ import Foundation
 import GRDB
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
-@Suite struct ArchiverCommandTests {
+@Suite(.realTime, .serialized) struct ArchiverCommandTests {
     private func run(
         _ arguments: [String], _ environment: [String: String] = [:]
     ) async -> (status: Int32, output: String, errors: String) {

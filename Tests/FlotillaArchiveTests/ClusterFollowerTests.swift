@@ -5,12 +5,13 @@ import FlotillaWire
 import Foundation
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
 /// Which snapshots of a cluster are archived, when, and from which member.
-@Suite(.timeLimit(.minutes(1))) struct ClusterFollowerTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ClusterFollowerTests {
     private let shelf: Shelf
     private let counters = ArchiverCounters()
     private let limiters = KeyedSemaphores<NodeName>(1)

@@ -2,12 +2,13 @@ import FlotillaClient
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
 /// Copies of snapshots, logs and deletions, and what a folder of them gives back.
-@Suite(.timeLimit(.minutes(1))) struct CopyFolderTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct CopyFolderTests {
     private let shelf: Shelf
     private let away: String
     private let copier: SnapshotCopier

@@ -2,12 +2,13 @@ import FlotillaStorage
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
 /// Restoring a deleted server to an entry or a moment.
-@Suite struct DiscardedSourceTests {
+@Suite(.realTime) struct DiscardedSourceTests {
     /// The files of the system, on a disk that always has room for deleted servers.
     private final class RoomyDisk: FileSystem {
         private let disk: PosixFileSystem

@@ -1,12 +1,13 @@
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 @testable import FlotillaClient
 
 /// What counts as fresh, and what counts as a failure. The clock of an entry is its index in seconds.
-@Suite struct FollowedFleetTests {
+@Suite(.realTime, .serialized) struct FollowedFleetTests {
     private let shelf: Shelf
     private let counters = ArchiverCounters()
     private var fleet: FollowedFleet

@@ -1,9 +1,10 @@
 import FlotillaWire
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
-@Suite struct LogProgressTests {
+@Suite(.realTime) struct LogProgressTests {
     private let start = ContinuousClock.now
 
     @Test func `what no member has is gone at once, what one may have that does not answer after a time`() {

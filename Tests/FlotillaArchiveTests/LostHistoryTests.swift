@@ -5,13 +5,14 @@ import FlotillaTestNode
 import FlotillaWire
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
 /// A cluster that has lost committed entries, as `server shrink` can make it, and has others in their place. Entries of
 /// both histories together are the log of no cluster.
-@Suite(.timeLimit(.minutes(1))) struct LostHistoryTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct LostHistoryTests {
     @Test func `entries in place of lost ones are not archived behind these, whenever they are made`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)

@@ -4,12 +4,13 @@ import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
 /// A restore whose nodes fail on the way.
-@Suite(.timeLimit(.minutes(1))) struct RestorationTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct RestorationTests {
     /// Restores a snapshot and some entries onto two nodes, which answer as real ones unless `answer` says otherwise.
     private func restore(
         _ answer: @escaping @Sendable (ClientRequest) -> ClientResponse?

@@ -3,11 +3,12 @@ import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
-@Suite(.timeLimit(.minutes(1))) struct RestoredMembersTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct RestoredMembersTests {
     /// The restore has voters on n1 and n2, and wants one on n3. An operator is moving that of n2.
     @Test(arguments: [(2, ["n1", "n3", "n2"]), (3, ["n1", "n2", "n3"])])
     func `the two members of a move count as one voter`(target: Int, expected: [String]) async throws {

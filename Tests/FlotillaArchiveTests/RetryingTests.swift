@@ -1,10 +1,11 @@
 import FlotillaWire
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
-@Suite final class RetryingTests {
+@Suite(.realTime, .serialized) final class RetryingTests {
     private let told = Mutex<[String]>([])
 
     /// Fails some times in a way, then succeeds. What rests beside tests that compute may rest for minutes.

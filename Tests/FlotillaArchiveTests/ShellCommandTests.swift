@@ -1,11 +1,12 @@
 import FlotillaCommandLine
 import Foundation
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
 /// How the archiver runs a command of the operator's.
-@Suite(.timeLimit(.minutes(1))) struct ShellCommandTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ShellCommandTests {
     @Test(arguments: [("exit 0", 0), ("exit $STATUS", 7), ("kill -9 $$", 137)] as [(String, Int32)])
     func `a command ends with the status that a shell would give`(text: String, status: Int32) async throws {
         #expect(try await ShellCommand(text: text).run(with: ["STATUS": "7"]) == status)

@@ -2,12 +2,13 @@ import FlotillaClient
 import FlotillaWire
 import Foundation
 import GRDB
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
 /// Copies of snapshots that a command takes away.
-@Suite(.timeLimit(.minutes(1))) struct SnapshotCopierTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct SnapshotCopierTests {
     private let shelf: Shelf
     private let counters = ArchiverCounters()
     /// Where the commands put what they get.

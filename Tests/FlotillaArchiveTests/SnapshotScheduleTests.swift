@@ -1,8 +1,9 @@
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
-@Suite struct SnapshotScheduleTests {
+@Suite(.realTime) struct SnapshotScheduleTests {
     @Test func `snapshots are an interval apart, and early ones become rarer`() {
         var now = ContinuousClock.now
         var schedule = SnapshotSchedule(interval: .seconds(10))

@@ -1,11 +1,12 @@
 import FlotillaWire
 import Foundation
 import GRDB
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
-@Suite struct VerificationTests {
+@Suite(.realTime, .serialized) struct VerificationTests {
     private func problems(_ shelf: Shelf) async throws -> [String] {
         try await Verification(database: shelf.database).run().problems
     }

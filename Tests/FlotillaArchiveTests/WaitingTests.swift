@@ -1,10 +1,11 @@
 import Dispatch
 import Foundation
+import TestSupport
 import Testing
 
 @testable import FlotillaArchive
 
-@Suite struct WaitingTests {
+@Suite(.realTime) struct WaitingTests {
     /// Were they to wait on the threads of tasks, none would be left for the one that they wait for.
     @Test func `who waits for the archive holds up nobody else`() async throws {
         let shelf = try Shelf()

@@ -3,12 +3,13 @@ import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// Calls that are given up while a cluster has no leader.
-@Suite(.timeLimit(.minutes(1))) struct AbandonedWorkTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct AbandonedWorkTests {
     private func withoutLeader(_ body: (Bench) async throws -> Void) async throws {
         try await Bench.with(
             { $0.timeout = .seconds(3_600) },

@@ -3,11 +3,12 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// A command was applied, but the call fails all the same. Its error must not say that the command changed nothing: the
 /// caller would send it again.
-@Suite(.timeLimit(.minutes(1))) struct AppliedCommandTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct AppliedCommandTests {
     @Test func `a command whose reply can't be decoded was applied`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// A client waits until the leader has applied an entry.
-@Suite(.timeLimit(.minutes(1))) struct AwaitedEntryTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct AwaitedEntryTests {
     @Test func `the call ends when the leader can't tell any more whether the entry was applied`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

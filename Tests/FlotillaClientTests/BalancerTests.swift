@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// One address leads to three nodes in turn, and the addresses that they advertise lead nowhere.
-@Suite(.timeLimit(.minutes(1))) struct BalancerTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct BalancerTests {
     @Test(arguments: 0..<3, [false, true]) func `a command reaches the leader`(
         leader: Int, areRefused: Bool
     ) async throws {

@@ -1,11 +1,12 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// Calls that end after a node may have done a part of what they ask for. Their errors must not say that nothing was
 /// done.
-@Suite(.timeLimit(.minutes(1))) struct CancelledRequestTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct CancelledRequestTests {
     @Test func `a cluster may be running if its start was not answered before the task was cancelled`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

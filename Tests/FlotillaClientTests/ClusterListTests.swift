@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// Lists of clusters name the nodes that did not answer.
-@Suite(.timeLimit(.minutes(1))) struct ClusterListTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct ClusterListTests {
     private static let empty = ClientResponse.clusters(ClusterPage(clusters: [], more: false))
 
     private static func tells(_ nodes: [(TestNode, NodeAddress)], list: Reaction) -> TestNode.Script {

@@ -1,11 +1,12 @@
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// What a client asks before it starts a cluster.
-@Suite(.timeLimit(.minutes(1))) struct ClusterSearchTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct ClusterSearchTests {
     private func holder(of cluster: TestCluster, _ state: ServerSummary.State = .running) -> ServerSummary {
         ServerSummary(
             name: cluster.name, node: cluster.nodes[0].name, cluster: cluster.id, uid: cluster.uid(cluster.nodes[0]),

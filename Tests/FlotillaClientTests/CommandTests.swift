@@ -3,9 +3,10 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
-@Suite("Commands and queries")
+@Suite("Commands and queries", .realTime, .serialized)
 struct CommandTests {
     @Test("A command is applied once and comes back with index, term and leader")
     func simple() async throws {

@@ -3,12 +3,13 @@ import FlotillaTestNode
 import FlotillaWire
 import NIOCore
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// A node welcomes a client, but is gone before the client has sent the waiting requests.
-@Suite(.timeLimit(.minutes(1))) struct ConnectionLostAtWelcomeTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct ConnectionLostAtWelcomeTests {
     @Test func `all requests that waited for a connection end`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         second.follow { received in if case .hello = received { [.bytes(ByteBuffer())] } else { [] } }

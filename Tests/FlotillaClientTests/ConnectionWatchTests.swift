@@ -2,12 +2,13 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// A connection stays open, and carries nothing.
-@Suite(.timeLimit(.minutes(1))) struct ConnectionWatchTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct ConnectionWatchTests {
     /// A test node would answer some requests by itself.
     private static let silence: [Reaction] = [.bytes(ByteBuffer())]
 

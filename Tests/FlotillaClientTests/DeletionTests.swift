@@ -1,9 +1,10 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
-@Suite("Deleting a cluster", .timeLimit(.minutes(1)))
+@Suite("Deleting a cluster", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct DeletionTests {
     private static func requests(_ node: TestNode) -> Int {
         node.received.count { if case .request(.deleteCluster) = $0 { true } else { false } }

@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
 import Synchronization
+import TestSupport
 import Testing
 
 /// Nodes that are down or silent must not keep a cluster from being deleted.
-@Suite(.timeLimit(.minutes(1))) struct DeletionTimeTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct DeletionTimeTests {
     @Test func `a cluster is deleted once the endpoint that has it is back`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         first.follow { received in

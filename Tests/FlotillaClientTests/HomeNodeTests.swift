@@ -2,12 +2,13 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// The member on the client's own node sends messages to the session, so it must know of the session.
-@Suite(.timeLimit(.minutes(1))) struct HomeNodeTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct HomeNodeTests {
     private func tellings(_ received: [Received]) -> Int {
         received.count { if case .request(.keepSessions) = $0 { true } else { false } }
     }

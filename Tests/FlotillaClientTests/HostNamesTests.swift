@@ -3,12 +3,13 @@ import FlotillaTestNode
 import FlotillaWire
 import NIOCore
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import FlotillaDNS
 
 /// Host names, for some of which no name server answers.
-@Suite(.timeLimit(.minutes(1))) struct HostNamesTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct HostNamesTests {
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
     /// Keeps a look-up waiting that no name server answers.
     private let silence = DispatchSemaphore(value: 0)

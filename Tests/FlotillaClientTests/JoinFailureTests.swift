@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// A node joins another store, and the answer to one of the steps is lost or out of date. It always keeps a store.
-@Suite(.timeLimit(.minutes(1))) struct JoinFailureTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct JoinFailureTests {
     /// Has node a join the store of node b. The answer to the deletion of a's own store is lost.
     ///
     /// - Parameters:

@@ -1,11 +1,12 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// A node joins a store that still has it as a member from earlier, and that is electing a leader. The node's own store
 /// has the same name, and answers at once.
-@Suite(.timeLimit(.minutes(1))) struct JoinSameNameTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct JoinSameNameTests {
     @Test func `the node's own store is not mistaken for the one that it joins`() async throws {
         let (own, other) = (try await TestNode.start("a"), try await TestNode.start("b"))
         let left = try TestCluster(on: [own])

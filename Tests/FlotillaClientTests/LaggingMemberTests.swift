@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// A member that lags behind says where the cluster is. It does not know yet that the leader is a member.
-@Suite(.timeLimit(.minutes(1))) struct LaggingMemberTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct LaggingMemberTests {
     @Test func `a request reaches the leader although a member does not know it`() async throws {
         let answers = Counted(1)
         try await Bench.with(nodes: 2) { cluster in

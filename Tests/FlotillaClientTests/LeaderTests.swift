@@ -3,9 +3,10 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
-@Suite("Finding the leader", .timeLimit(.minutes(1)))
+@Suite("Finding the leader", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct LeaderTests {
     /// A follower that names a leader, or waits for one before it answers.
     static func follows(

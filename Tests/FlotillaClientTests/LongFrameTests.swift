@@ -1,11 +1,12 @@
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// A long answer arrives over a slow connection, in thousands of small parts.
-@Suite struct LongFrameTests {
+@Suite(.realTime) struct LongFrameTests {
     @Test func `a part that arrives does not have all parts before it copied`() throws {
         let body = ByteBuffer(repeating: 7, count: 16 << 20)
         var sent = ByteBuffer()

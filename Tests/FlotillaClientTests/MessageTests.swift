@@ -2,6 +2,7 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
@@ -21,7 +22,7 @@ private struct Teller: StateMachine {
     typealias AuxReply = Int64
 }
 
-@Suite("Messages of a cluster to its clients' sessions", .timeLimit(.minutes(1)))
+@Suite("Messages of a cluster to its clients' sessions", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct MessageTests {
     private func message(_ number: Int64, mark: MessageMark = []) -> SessionEvents.Event {
         .message(ByteBuffer(integer: number, endianness: .little), mark)

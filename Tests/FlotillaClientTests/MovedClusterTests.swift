@@ -2,12 +2,13 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// A node has no member of a cluster when it is first asked, and later has the only one.
-@Suite(.timeLimit(.minutes(1))) struct MovedClusterTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct MovedClusterTests {
     private func questions(_ received: [Received]) -> Int {
         received.count { if case .request(.locate) = $0 { true } else { false } }
     }

@@ -1,12 +1,13 @@
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// Two clusters of one name, each on a node of its own.
-@Suite(.timeLimit(.minutes(1))) struct NamesakeTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct NamesakeTests {
     private struct Pair {
         let nodes: [TestNode]
         let clusters: [TestCluster]

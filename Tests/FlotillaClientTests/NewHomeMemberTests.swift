@@ -2,12 +2,13 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// The client's own node gets its first member of the cluster, or another one, while the leader stays the same.
-@Suite(.timeLimit(.minutes(1))) struct NewHomeMemberTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct NewHomeMemberTests {
     private func tellings(_ received: [Received], to uid: ServerUID) -> Int {
         received.count { if case .request(.keepSessions(uid, _)) = $0 { true } else { false } }
     }

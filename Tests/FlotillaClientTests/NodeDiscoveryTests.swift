@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// A client's endpoints do not host the cluster that it looks for.
-@Suite(.timeLimit(.minutes(1))) struct NodeDiscoveryTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct NodeDiscoveryTests {
     /// A node that hosts no cluster and knows some nodes.
     private static func stranger(knowing nodes: [NodePage.Node]) -> TestNode.Script {
         { received in

@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// How a client has a node confirm that it is empty.
-@Suite(.timeLimit(.minutes(1))) struct NodeMarkTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct NodeMarkTests {
     /// The node is busy twice, and then says that it has a server.
     @Test func `a node that is still writing is asked until it has an answer`() async throws {
         let busy = Counted(2)

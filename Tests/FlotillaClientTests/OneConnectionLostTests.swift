@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// A client has two connections to a node, and the first is lost.
-@Suite(.timeLimit(.minutes(1))) struct OneConnectionLostTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct OneConnectionLostTests {
     @Test func `a cluster is not unknown while the first of two connections is made again`() async throws {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster(on: [node])

@@ -1,12 +1,13 @@
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// The only node closes the connection when it is asked for the other nodes.
-@Suite(.timeLimit(.minutes(1))) struct OnlyNodeLostTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct OnlyNodeLostTests {
     private func node() async throws -> (TestNode, TestCluster) {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster(on: [node])

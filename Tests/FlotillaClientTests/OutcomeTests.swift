@@ -3,9 +3,10 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
-@Suite("What a client repeats, and what it must not", .timeLimit(.minutes(1)))
+@Suite("What a client repeats, and what it must not", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct OutcomeTests {
     @Test("A command without a session, written to a connection that is lost, has an unknown outcome")
     func lostAfterWrite() async throws {

@@ -4,9 +4,10 @@ import FlotillaTestNode
 import FlotillaWire
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
-@Suite("Pipelines", .timeLimit(.minutes(1)))
+@Suite("Pipelines", .timeLimit(.minutes(1)), .realTime)
 struct PipelineTests {
     @Test("Notifications come in batches and in the order of submission")
     func order() async throws {

@@ -3,9 +3,10 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
-@Suite("A node that does not keep to the protocol", .timeLimit(.minutes(1)))
+@Suite("A node that does not keep to the protocol", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct ProtocolTests {
     static func frame(type: UInt8, _ body: [UInt8] = []) -> ByteBuffer {
         var buffer = ByteBuffer()

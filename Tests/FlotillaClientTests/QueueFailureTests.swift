@@ -2,6 +2,7 @@ import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
@@ -12,7 +13,7 @@ private final class ResumingThread: TaskExecutor {
 }
 
 /// Workers ask for the messages of a cluster that is no queue.
-@Suite(.timeLimit(.minutes(1))) struct QueueFailureTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct QueueFailureTests {
     @Test func `a worker that begins while another one learns of a failure learns of it too`() async throws {
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())

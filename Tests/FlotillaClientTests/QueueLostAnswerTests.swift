@@ -4,13 +4,14 @@ import FlotillaTestNode
 import FlotillaWire
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// A queue carries out a command about a client's consumers, but the answer does not arrive in time: its cluster had no
 /// majority for a while, and committed the command afterwards.
-@Suite(.timeLimit(.minutes(1))) struct QueueLostAnswerTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct QueueLostAnswerTests {
     // The first bytes of commands.
     private static let subscribe: UInt8 = 2
     private static let unsubscribe: UInt8 = 3

@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// The client's endpoint has a server that was removed from the cluster. Its state never changes again.
-@Suite(.timeLimit(.minutes(1))) struct RemovedMemberTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct RemovedMemberTests {
     @Test func `local queries go to a member, and not to a server that was removed`() async throws {
         try await Bench.with(nodes: 2, endpoints: 1) { cluster in
             let removed = cluster.nodes[0]

@@ -1,11 +1,12 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// A node has lost a server of an earlier store with the same name. Such a node deletes the lost server first, and the
 /// one in use only when it is asked again.
-@Suite(.timeLimit(.minutes(1))) struct ResetBesideLostServerTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ResetBesideLostServerTests {
     @Test(arguments: [false, true])
     func `a store is deleted at the first attempt`(hasLostServer: Bool) async throws {
         let node = try await TestNode.start("a")

@@ -2,12 +2,13 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// A cluster is deleted and started again under its name. The first session has the same number in both.
-@Suite(.timeLimit(.minutes(1))) struct RestartedClusterTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct RestartedClusterTests {
     /// In a process of its own, so that a crash does not end the other tests.
     @Test func `a command that the old cluster has not answered does not crash the client`() async {
         await #expect(processExitsWith: .success) {

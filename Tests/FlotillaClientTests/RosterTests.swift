@@ -1,11 +1,12 @@
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// What a client concludes from the roster of a fleet.
-@Suite(.timeLimit(.minutes(1))) struct RosterTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct RosterTests {
     private let roster = Counted(Roster())
 
     private func row(_ node: TestNode, id: NodeID? = nil, _ mark: NodeMark = .active) -> Roster.Node {

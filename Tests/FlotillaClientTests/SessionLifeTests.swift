@@ -2,11 +2,13 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
-@Suite("The client opens sessions, keeps them alive, and replaces them when they end", .timeLimit(.minutes(1)))
+@Suite(
+    "The client opens sessions, keeps them alive, and replaces them when they end", .timeLimit(.minutes(1)), .realTime)
 struct SessionLifeTests {
     // MARK: The end of a session
 

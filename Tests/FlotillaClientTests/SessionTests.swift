@@ -2,11 +2,14 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
-@Suite("Commands of a session take effect once, however often they are sent", .timeLimit(.minutes(1)))
+@Suite(
+    "Commands of a session take effect once, however often they are sent", .timeLimit(.minutes(1)), .realTime,
+    .serialized)
 struct SessionTests {
     // MARK: Serials
 

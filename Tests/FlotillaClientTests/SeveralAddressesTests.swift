@@ -2,13 +2,14 @@ import FlotillaTestNode
 import FlotillaWire
 import NIOCore
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 @testable import FlotillaDNS
 
 /// The name of a node's host has several addresses, such as `localhost` with one for IPv6 and one for IPv4.
-@Suite(.timeLimit(.minutes(1))) struct SeveralAddressesTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct SeveralAddressesTests {
     /// Notes what becomes of a connection.
     private final class Owner: NodeConnectionDelegate {
         private let events: AsyncStream<String>.Continuation

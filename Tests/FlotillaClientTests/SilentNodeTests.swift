@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// A node accepts connections and says nothing, as one that hangs, or whose address leads elsewhere.
-@Suite(.timeLimit(.minutes(1))) struct SilentNodeTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct SilentNodeTests {
     @Test func `calls about a connected node do not wait for the others`() async throws {
         let (first, second) = (try await TestNode.start("n1"), try await TestNode.start("n2"))
         let cluster = try TestCluster(on: [first])

@@ -2,12 +2,13 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// The client's event loop stands still for longer than a command may take.
-@Suite(.timeLimit(.minutes(1))) struct StalledLoopTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct StalledLoopTests {
     @Test func `a command of a new pipeline is notified even if it expires before the client knows the pipeline`()
         async throws
     {

@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// Clients that lose a right while they are connected.
-@Suite(.timeLimit(.minutes(1))) struct TakenRightTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct TakenRightTests {
     private static let refusal = FlotillaError(.forbidden, "client/app may not write to cluster kv: it has read")
 
     @Test(arguments: [refusal, FlotillaError(.sessionExpired, "it is gone")])

@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// Nodes that the client knows only from another node, and that are slow or silent.
-@Suite(.timeLimit(.minutes(1))) struct UnknownClusterTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct UnknownClusterTests {
     private static func stranger(knowing nodes: [TestNode]) -> TestNode.Script {
         let page = NodePage(nodes: nodes.map { NodePage.Node(name: $0.name, address: $0.address) }, more: false)
         return { received in

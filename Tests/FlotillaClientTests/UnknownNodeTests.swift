@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// Members are added on a node that the leader has not heard of.
-@Suite(.timeLimit(.minutes(1))) struct UnknownNodeTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct UnknownNodeTests {
     private static let refusal = FlotillaError(.unreachable, "node n1 has never heard from a node named n9")
 
     /// - Parameter refusals: how many times the leader says that it does not know the node.

@@ -3,13 +3,14 @@ import FlotillaMachine
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// A long command waits for room, and a short one behind it. When the long one gives up, there is room for the short one,
 /// although no open command has ended.
-@Suite(.timeLimit(.minutes(1))) struct WaitingCommandTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct WaitingCommandTests {
     /// Whether a command waits for room in the client. Even an empty submission is refused then.
     private func hasWaitingCommand(_ client: FlotillaClient) -> Bool {
         let (_, _, refusal) = client.submissions.submit(

@@ -1,9 +1,10 @@
 import FlotillaClient
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(1))) struct WaitingTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct WaitingTests {
     @Test func `signals that nobody has waited for wake the next task, once`() async {
         let signal = Signal()
         signal.raise()

@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// A client has just connected to the first of several nodes.
-@Suite(.timeLimit(.minutes(1))) struct WholeFleetTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct WholeFleetTests {
     private func page(_ cluster: String, on node: TestNode) throws -> ClientResponse {
         let name = try ClusterName(cluster)
         return .clusters(

@@ -1,10 +1,11 @@
 import FlotillaClient
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// A node is gone, and another one has its address. The other nodes still give that address for the old node.
-@Suite(.timeLimit(.minutes(1))) struct WrongNodeTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct WrongNodeTests {
     private static func orders(_ node: TestNode) -> [Received] {
         node.received.filter { if case .request(.controlServer) = $0 { true } else { false } }
     }

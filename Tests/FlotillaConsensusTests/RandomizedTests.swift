@@ -1,12 +1,13 @@
 import FlotillaConsensus
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// Clusters under random faults: messages are lost, duplicated and reordered, links are cut, servers crash and lose
 /// what was not durable, disks lag. The fleet checks the guarantees of Raft after every step. In the end all faults
 /// stop, and the cluster must agree.
 @Suite struct RandomizedTests {
-    @Test(arguments: 1...60 as ClosedRange<UInt64>)
+    @Test(arguments: seeds(quick: 20, full: 60))
     func `nothing is ever lost or decided twice, and a healed cluster agrees`(seed: UInt64) {
         var chaos = Chaos(seed: seed)
         for _ in 0..<3_000 { chaos.act() }
@@ -16,14 +17,14 @@ import Testing
     /// A step delivers one message at most, and a change of the members takes many.
     private static let stepsWithChanges = 3_500
 
-    @Test(arguments: 1...40 as ClosedRange<UInt64>)
+    @Test(arguments: seeds(quick: 15, full: 40))
     func `nothing is lost while members come and go all the time`(seed: UInt64) {
         var chaos = Chaos(seed: seed, spare: 2)
         for _ in 0..<Self.stepsWithChanges { chaos.act() }
         chaos.heal()
     }
 
-    @Test(arguments: 1...60 as ClosedRange<UInt64>)
+    @Test(arguments: seeds(quick: 20, full: 60))
     func `nothing is lost while logs are compacted`(seed: UInt64) {
         var chaos = Chaos(seed: seed, spare: seed % 2 == 0 ? 2 : 0, takesSnapshots: true)
         for _ in 0..<3_000 { chaos.act() }

@@ -1,11 +1,12 @@
 import FlotillaCommandLine
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 @testable import FlotillaControl
 
-@Suite("Advice and warnings about steps that lose data", .timeLimit(.minutes(1)))
+@Suite("Advice and warnings about steps that lose data", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct AdviceTests {
     @Test("Without a leader the harmless steps come first, and shrinking comes last with a warning")
     func withoutLeader() async throws {

@@ -2,11 +2,12 @@ import FlotillaTestNode
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaControl
 
-@Suite("The benchmark", .timeLimit(.minutes(1)))
+@Suite("The benchmark", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct BenchTests {
     struct Report: Decodable {
         struct Latency: Decodable {

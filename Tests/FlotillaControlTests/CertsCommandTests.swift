@@ -1,10 +1,11 @@
 import FlotillaSecurity
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 import X509
 
-@Suite struct CertsCommandTests {
+@Suite(.realTime, .serialized) struct CertsCommandTests {
     /// A folder that is not there yet, and that goes with its last owner.
     private final class Folder: Sendable {
         let path = FileManager.default.temporaryDirectory.appendingPathComponent(

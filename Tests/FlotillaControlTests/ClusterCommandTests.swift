@@ -3,9 +3,10 @@ import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
-@Suite("Clusters, members and leaders", .timeLimit(.minutes(1)))
+@Suite("Clusters, members and leaders", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct ClusterCommandTests {
     @Test("The leader is printed as server@node")
     func leader() async throws {

@@ -1,9 +1,10 @@
 import FlotillaStorage
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
-@Suite("The doctor", .timeLimit(.minutes(1)))
+@Suite("The doctor", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct DoctorCommandTests {
     private static let nodeID = NodeID(high: 1, low: 2)
 

@@ -1,8 +1,9 @@
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
-@Suite("Exit codes", .timeLimit(.minutes(1)))
+@Suite("Exit codes", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct ExitCodeTests {
     @Test(
         "Bad usage is 2, with the reason on standard error",

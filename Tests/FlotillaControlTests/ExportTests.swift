@@ -3,9 +3,10 @@ import FlotillaControl
 import FlotillaTestNode
 import Foundation
 import Synchronization
+import TestSupport
 import Testing
 
-@Suite("Exporting", .timeLimit(.minutes(1)))
+@Suite("Exporting", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct ExportTests {
     /// Keys and values of any bytes, as JSON Lines.
     private static let records = [

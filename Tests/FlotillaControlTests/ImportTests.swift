@@ -1,9 +1,10 @@
 import FlotillaTestNode
 import FlotillaWire
 import Synchronization
+import TestSupport
 import Testing
 
-@Suite("Importing", .timeLimit(.minutes(1)))
+@Suite("Importing", .timeLimit(.minutes(1)), .realTime)
 struct ImportTests {
     struct Report: Decodable {
         var acknowledged: Int

@@ -1,8 +1,9 @@
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
-@Suite("put, get, delete and list", .timeLimit(.minutes(1)))
+@Suite("put, get, delete and list", .timeLimit(.minutes(1)), .realTime)
 struct KeyValueCommandTests {
     @Test("What was put is printed as it is, with a newline")
     func putAndGet() async throws {

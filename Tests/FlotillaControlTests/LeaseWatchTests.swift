@@ -1,9 +1,10 @@
 import FlotillaCommandLine
+import TestSupport
 import Testing
 
 @testable import FlotillaControl
 
-@Suite(.timeLimit(.minutes(1))) struct LeaseWatchTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct LeaseWatchTests {
     @Test func `a command is killed a second before a long lease ends`() async throws {
         let end = ContinuousClock.now + .seconds(600)
         var watch = LeaseWatch { end }

@@ -2,12 +2,13 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 @testable import FlotillaControl
 
 /// When a command stops waiting for the new member of a move, here the one on n3.
-@Suite(.timeLimit(.minutes(1))) struct NewMemberWatchTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct NewMemberWatchTests {
     /// What the watch says when the servers on some nodes have these states.
     private func trouble(_ states: [Int: String], isFull: Bool = false) async throws -> String? {
         var found: String?

@@ -1,9 +1,10 @@
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// "Commands for the life of a node."
-@Suite(.timeLimit(.minutes(1))) struct NodeLifeTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct NodeLifeTests {
     @Test func `a node may stop while its clusters have a majority without it`() async throws {
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
             let leader = await fleet.run("node", "can-stop", "n1")

@@ -1,10 +1,11 @@
 import FlotillaTestNode
 import FlotillaWire
 import Synchronization
+import TestSupport
 import Testing
 
 /// Exit code 4 says that nothing was done. A command that has done a part of its work ends with another one.
-@Suite("Commands that end in the middle", .timeLimit(.minutes(1)))
+@Suite("Commands that end in the middle", .timeLimit(.minutes(1)), .realTime)
 struct PartlyDoneTests {
     private static let noLeader = ClientResponse.error(FlotillaError(.noLeader, "the script says so"))
 

@@ -3,10 +3,11 @@ import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// What is done with a queue by hand.
-@Suite("Queues", .timeLimit(.minutes(1)))
+@Suite("Queues", .timeLimit(.minutes(1)), .realTime, .serialized)
 struct QueueCommandTests {
     /// A queue with messages 1 to 4, of which 1 to 3 are dead letters.
     private func queue() -> Queue {

@@ -3,10 +3,11 @@ import FlotillaMachines
 import FlotillaTestNode
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// "`queue dead` lists the dead letters."
-@Suite(.timeLimit(.minutes(1))) struct QueueDeadListTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct QueueDeadListTests {
     /// A queue with nothing but dead letters of some length.
     private func queue(_ count: Int, bytes: Int) -> Queue {
         var queue = Queue()

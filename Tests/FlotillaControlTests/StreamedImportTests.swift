@@ -1,10 +1,11 @@
 import FlotillaTestNode
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// Programs write into the standard input of an import for as long as they run.
-@Suite("Importing what comes", .timeLimit(.minutes(1)))
+@Suite("Importing what comes", .timeLimit(.minutes(1)), .realTime)
 struct StreamedImportTests {
     @Test("What comes through a pipe is stored while the pipe is open")
     func endless() async throws {

@@ -2,10 +2,11 @@ import ArgumentParser
 import FlotillaCommandLine
 import FlotillaControl
 import FlotillaTestNode
+import TestSupport
 import Testing
 
 /// Options and variables that a command does not use.
-@Suite(.timeLimit(.minutes(1))) struct UnusedInputTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct UnusedInputTests {
     @Test func `what is not used is named on standard error, and the command works`() async throws {
         try await withNode { endpoint, _ in
             let put = await flotilla(

@@ -1,8 +1,9 @@
 import FlotillaTestNode
 import FlotillaWire
+import TestSupport
 import Testing
 
-@Suite("Upgrades", .timeLimit(.minutes(1)))
+@Suite("Upgrades", .timeLimit(.minutes(1)), .realTime)
 struct UpgradeCommandTests {
     /// What a node answers that can run version 2 of the machine kv, of which its cluster runs 0.
     private static func script(_ cluster: TestCluster) -> TestNode.Script {

@@ -7,6 +7,7 @@ import Hummingbird
 import Logging
 import NIOCore
 import ServiceLifecycle
+import TestSupport
 import Testing
 
 #if canImport(FoundationNetworking)
@@ -14,7 +15,7 @@ import Testing
 #endif
 
 /// A store in a program with other services.
-@Suite(.serialized, .timeLimit(.minutes(3))) final class ServiceGroupTests {
+@Suite(.serialized, .timeLimit(.minutes(3)), .realTime) final class ServiceGroupTests {
     private let directory = NSTemporaryDirectory() + "flotilla-group-" + UUID().uuidString
     private let log = LoggedLines()
     private let ports: [UInt16]

@@ -2,12 +2,13 @@ import FlotillaCoding
 import FlotillaEmbedded
 import Foundation
 import Logging
+import TestSupport
 import Testing
 
 @testable import Hall
 
 /// Nodes that begin alone, on ports that the system chooses.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct SingleNodeTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct SingleNodeTests {
     private let directory = NSTemporaryDirectory() + "flotilla-single-" + UUID().uuidString
     private let logger = Logger(label: "node") { _ in SwiftLogNoOpLogHandler() }
 

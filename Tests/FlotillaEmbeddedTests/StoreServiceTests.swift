@@ -2,10 +2,11 @@ import FlotillaEmbedded
 import FlotillaMachines
 import FlotillaNode
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// How nodes that run the same program come to one store, and keep it.
-@Suite(.serialized, .timeLimit(.minutes(3))) struct StoreServiceTests {
+@Suite(.serialized, .timeLimit(.minutes(3)), .realTime) struct StoreServiceTests {
     @Test func `three nodes make one store, and go on with it`() async throws {
         try await Fleet.run(3) { fleet in
             for round in 1...2 {

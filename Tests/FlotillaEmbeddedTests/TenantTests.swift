@@ -1,10 +1,11 @@
 import FlotillaEmbedded
 import FlotillaMachines
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// Clusters that a program creates beside its store.
-@Suite(.serialized, .timeLimit(.minutes(3))) struct TenantTests {
+@Suite(.serialized, .timeLimit(.minutes(3)), .realTime) struct TenantTests {
     @Test func `each host watches a tree that one of them writes`() async throws {
         try await Fleet.run(3) { fleet in
             try fleet.start(0, 1, 2)

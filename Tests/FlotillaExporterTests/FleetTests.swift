@@ -2,6 +2,7 @@ import FlotillaServing
 import FlotillaWire
 import Foundation
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaExporter
@@ -281,7 +282,7 @@ private enum Sample {
     }
 }
 
-@Suite struct FleetViewTests {
+@Suite(.realTime) struct FleetViewTests {
     @Test func `clusters in trouble come first`() throws {
         let view = FleetView(try Sample.fleet()).page()
         #expect(view.clusters.map(\.name) == ["a", "b"], "both lack a member")

@@ -1,11 +1,12 @@
 import Dispatch
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaServing
 
 /// Lines of the log that nobody takes.
-@Suite struct LineWriterTests {
+@Suite(.realTime) struct LineWriterTests {
     @Test func `whoever logs never waits, and the dropped lines are counted`() {
         let written = Mutex("")
         let (isBlocked, mayGoOn) = (DispatchSemaphore(value: 0), DispatchSemaphore(value: 0))

@@ -3,12 +3,13 @@ import InMemoryLogging
 import Logging
 import ServiceLifecycle
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaServing
 
 /// What systemd hears from a program.
-@Suite(.timeLimit(.minutes(1))) struct ServiceManagerTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ServiceManagerTests {
     /// A datagram socket in the place of systemd's.
     private final class Listener: Sendable {
         let name: String

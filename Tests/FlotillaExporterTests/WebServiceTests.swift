@@ -3,10 +3,11 @@ import FlotillaWire
 import Foundation
 import Logging
 import NIOSSL
+import TestSupport
 import Testing
 
 /// The pages of archiver and exporter as others see them.
-@Suite(.timeLimit(.minutes(1))) struct WebServiceTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct WebServiceTests {
     private func isFine(_ answer: String) -> Bool {
         answer.hasPrefix("HTTP/1.1 200 ") && answer.hasSuffix("\r\n\r\nthe secret\n")
     }

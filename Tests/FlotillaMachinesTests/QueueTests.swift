@@ -1,6 +1,7 @@
 import FlotillaMachine
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaMachines
@@ -201,7 +202,7 @@ import Testing
         }
     }
 
-    @Test(arguments: 1...10 as ClosedRange<UInt64>, [0, 1] as [MachineVersion])
+    @Test(arguments: seeds(quick: 4, full: 10), [0, 1] as [MachineVersion])
     func `whatever happens, each message is ready, held by one, delayed, dead or gone, also over snapshots`(
         seed: UInt64, version: MachineVersion
     ) throws {
@@ -245,14 +246,15 @@ import Testing
         let held = queue.consumers.flatMap(\.held)
         let all = held + queue.ready + queue.dead + queue.delayed.map(\.id)
         #expect(queue.delayed.elementsEqual(queue.delayed.sorted()) && queue.delayed.count == queue.dueTimes.count)
-        #expect(Set(all).count == all.count && Set(all) == Set(queue.entries.all.keys), "step \(step)")
+        let (distinct, entries) = (Set(all), queue.entries.all)
+        #expect(distinct.count == all.count && distinct == Set(entries.keys), "step \(step)")
         #expect(Array(queue.ready) == queue.ready.sorted() && Array(queue.dead) == queue.dead.sorted())
         #expect(queue.consumers.allSatisfy { $0.held.count <= 5 })
         #expect(
             queue.consumers.allSatisfy { consumer in
                 consumer.held.allSatisfy { queue.entries[$0]?.holder == consumer.session }
             })
-        #expect(queue.bytes == queue.entries.all.values.reduce(0) { $0 + $1.body.count })
+        #expect(queue.bytes == entries.values.reduce(0) { $0 + $1.body.count })
         #expect(settled.isDisjoint(with: all), "what was settled never comes back")
         let isIdle = queue.consumers.allSatisfy { $0.held.count >= $0.prefetch }
         #expect(queue.ready.isEmpty || isIdle, "nothing waits while somebody could take it, step \(step)")

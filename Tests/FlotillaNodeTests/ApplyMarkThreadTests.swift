@@ -5,10 +5,11 @@ import FlotillaWire
 import Foundation
 import Glibc
 import Synchronization
+import TestSupport
 import Testing
 
 /// The file that says which entries a node is applying, and the thread that writes it.
-@Suite(.timeLimit(.minutes(1))) struct ApplyMarkThreadTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ApplyMarkThreadTests {
     private let path = NSTemporaryDirectory() + "flotilla-mark-thread-" + UUID().uuidString
 
     @Test func `a killed process leaves the entries that it was applying for long`() async throws {

@@ -5,12 +5,13 @@ import Foundation
 import InMemoryLogging
 import Logging
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// What a node logs about those who want to change something.
-@Suite(.timeLimit(.minutes(1))) struct AuditLogTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct AuditLogTests {
     /// No right is needed for such a request, as nothing can come of it: so whoever may connect could send any number.
     @Test func `a request to a server that is not here is no line in the log`() async throws {
         let path = NSTemporaryDirectory() + "flotilla-audit-" + UUID().uuidString

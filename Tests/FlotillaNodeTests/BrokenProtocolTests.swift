@@ -4,10 +4,11 @@ import FlotillaWire
 import Foundation
 import Glibc
 import NIOCore
+import TestSupport
 import Testing
 
 /// A client that breaks the protocol.
-@Suite(.timeLimit(.minutes(1))) struct BrokenProtocolTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct BrokenProtocolTests {
     /// Sends bytes to a port of this host, and returns everything that comes until the connection is closed.
     private func exchange(_ bytes: ByteBuffer, with port: UInt16) throws -> ByteBuffer {
         let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)

@@ -5,10 +5,11 @@ import FlotillaWire
 import Foundation
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 /// Nodes that are started and stopped within one process.
-@Suite struct EmbeddedNodeTests {
+@Suite(.realTime) struct EmbeddedNodeTests {
     private let path = NSTemporaryDirectory() + "flotilla-embedded-" + UUID().uuidString
 
     /// Blocks a snapshot until the test opens it.

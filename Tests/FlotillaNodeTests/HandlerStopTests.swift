@@ -2,12 +2,13 @@ import FlotillaMachine
 import FlotillaWire
 import Logging
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaNode
 
 /// Handlers of a node that stops.
-@Suite(.timeLimit(.minutes(1))) struct HandlerStopTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct HandlerStopTests {
     @Test func `no waiting call begins when the node stops`() async throws {
         let (calls, begun) = AsyncStream.makeStream(of: ByteBuffer.self)
         let runner = HandlerRunner(

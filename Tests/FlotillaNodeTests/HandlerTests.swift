@@ -4,6 +4,7 @@ import FlotillaNode
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// Calls handlers, and sends back what it gets.
@@ -22,7 +23,7 @@ private struct Crier: StateMachine {
 }
 
 /// Handlers in the node's process that machines call, and messages to its clients.
-@Suite struct HandlerTests {
+@Suite(.realTime) struct HandlerTests {
     private struct Unlucky: Error {}
 
     @Test(.timeLimit(.minutes(1))) func handlersAreCalledInOrderWhateverBecomesOfThem() async throws {

@@ -7,10 +7,11 @@ import FlotillaWire
 import Foundation
 import Glibc
 import NIOCore
+import TestSupport
 import Testing
 
 /// The disk begins to hang just before a node is stopped.
-@Suite(.timeLimit(.minutes(2))) struct HungDiskStopTests {
+@Suite(.timeLimit(.minutes(2)), .realTime) struct HungDiskStopTests {
     private let path = NSTemporaryDirectory() + "flotilla-hung-" + UUID().uuidString
 
     /// Holds up every thread that opens a file, as a disk that hangs would.

@@ -4,12 +4,13 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 @testable import FlotillaNode
 
 /// Numbers that only a program which embeds a node can set.
-@Suite(.timeLimit(.minutes(1))) struct KernelSettingsTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct KernelSettingsTests {
     private typealias Change = (inout KernelConfiguration) -> Void
 
     /// Starts a node.

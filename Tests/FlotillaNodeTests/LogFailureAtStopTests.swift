@@ -5,10 +5,11 @@ import FlotillaStorage
 import FlotillaWire
 import Foundation
 import Glibc
+import TestSupport
 import Testing
 
 /// The last writes of a node's log fail while it stops.
-@Suite(.timeLimit(.minutes(1))) struct LogFailureAtStopTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct LogFailureAtStopTests {
     private let path = NSTemporaryDirectory() + "flotilla-late-failure-" + UUID().uuidString
 
     private struct Sum: StateMachine {

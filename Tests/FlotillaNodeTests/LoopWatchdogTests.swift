@@ -1,10 +1,11 @@
 import NIOCore
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import FlotillaNode
 
-@Suite(.timeLimit(.minutes(1))) struct LoopWatchdogTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct LoopWatchdogTests {
     @Test func `it notices a loop that stands still, and ends with its loop`() async throws {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let (loop, isStuck) = (group.next(), Monitor(false))

@@ -1,9 +1,10 @@
 import FlotillaWire
+import TestSupport
 import Testing
 
 @testable import FlotillaNode
 
-@Suite struct OutageReportsTests {
+@Suite(.realTime) struct OutageReportsTests {
     @Test func `a node that can't be reached is reported after five seconds, then once a minute`() throws {
         var reports = OutageReports()
         let (node, other) = (try NodeName("n2"), try NodeName("n3"))

@@ -1,8 +1,9 @@
+import TestSupport
 import Testing
 
 @testable import FlotillaNode
 
-@Suite struct RefusalReportsTests {
+@Suite(.realTime) struct RefusalReportsTests {
     @Test func `connections that are refused again and again are reported once a minute for each reason`() {
         var reports = RefusalReports()
         let start = ContinuousClock.now

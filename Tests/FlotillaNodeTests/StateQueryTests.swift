@@ -5,6 +5,7 @@ import FlotillaStorage
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// A counter.
@@ -26,7 +27,7 @@ private struct Other: StateMachine {
 }
 
 /// Queries from the node's own process, without a client.
-@Suite(.timeLimit(.minutes(1))) struct StateQueryTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct StateQueryTests {
     private struct Refusal: Error {}
 
     private func withDirectory(_ body: (String) async throws -> Void) async throws {

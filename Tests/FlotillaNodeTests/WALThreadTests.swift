@@ -4,10 +4,11 @@ import FlotillaWire
 import Foundation
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 /// The write-ahead log on its own thread, with real files.
-@Suite struct WALThreadTests {
+@Suite(.realTime) struct WALThreadTests {
     private let path = NSTemporaryDirectory() + "flotilla-wal-thread-" + UUID().uuidString
     private let nodeID = NodeID(high: 1, low: 2)
     private let files = AsyncFiles()

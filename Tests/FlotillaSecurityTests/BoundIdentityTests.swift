@@ -1,11 +1,12 @@
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// The identities of clusters that are started by clients with a right to some clusters only.
-@Suite(.timeLimit(.minutes(2))) struct BoundIdentityTests {
+@Suite(.timeLimit(.minutes(2)), .realTime) struct BoundIdentityTests {
     @Test func `a client can't give its cluster the identity of another, and may repeat its start`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")

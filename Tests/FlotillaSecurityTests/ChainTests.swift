@@ -1,12 +1,13 @@
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 import X509
 
 @testable import FlotillaSecurity
 
 /// Certificates with several authorities above them, and authorities that were prolonged.
-@Suite(.timeLimit(.minutes(1))) struct ChainTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ChainTests {
     private typealias Made = ForeignCertificate
     private let day = ForeignCertificate.day
 

@@ -1,12 +1,13 @@
 import FlotillaWire
 import NIOCore
 import NIOEmbedded
+import TestSupport
 import Testing
 
 @testable import FlotillaSecurity
 
 /// The first handler of connections that may be plain or encrypted.
-@Suite(.timeLimit(.minutes(1))) struct ConnectionGateTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct ConnectionGateTests {
     private func hello() -> ByteBuffer {
         var buffer = ByteBuffer()
         buffer.writeFrame(.hello) { Hello(role: .client(1)).encode(into: &$0) }

@@ -2,10 +2,11 @@ import Crypto
 import FlotillaSecurity
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 import X509
 
-@Suite struct CredentialsTests {
+@Suite(.realTime, .serialized) struct CredentialsTests {
     @Test func `good files say whose they are, and how long`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/my%20node", days: 3)

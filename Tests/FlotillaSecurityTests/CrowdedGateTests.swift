@@ -1,12 +1,13 @@
 import FlotillaWire
 import NIOCore
 import NIOEmbedded
+import TestSupport
 import Testing
 
 @testable import FlotillaSecurity
 
 /// Many connections that nobody knows yet, and bytes that make no sense.
-@Suite(.timeLimit(.minutes(1))) struct CrowdedGateTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct CrowdedGateTests {
     /// The beginning of a handshake, which keeps the node waiting for the rest.
     private let beginning = ByteBuffer(bytes: [22, 3, 1, 0, 1, 1])
 

@@ -1,10 +1,11 @@
 import FlotillaSecurity
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// Files as people and other tools make them.
-@Suite struct EncodingTests {
+@Suite(.realTime) struct EncodingTests {
     /// What reading a good folder complains about after one of its files was changed.
     private func complaint(
         _ file: String, _ change: (_ text: String, _ stage: CertificateStage) throws -> String

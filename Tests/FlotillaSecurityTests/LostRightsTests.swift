@@ -1,7 +1,8 @@
 import Flotilla
+import TestSupport
 import Testing
 
-@Suite(.timeLimit(.minutes(2))) struct LostRightsTests {
+@Suite(.timeLimit(.minutes(2)), .realTime) struct LostRightsTests {
     @Test func `a client that has lost its last right is told by every loop and call`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")

@@ -1,11 +1,12 @@
 import FlotillaSecurity
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 import X509
 
 /// What the pages of services have of their own.
-@Suite struct PagesTests {
+@Suite(.realTime) struct PagesTests {
     private func password(_ text: String, permissions: mode_t = 0o600) throws -> PagePassword {
         let stage = try CertificateStage()
         try stage.put(text, "password")

@@ -3,11 +3,12 @@ import FlotillaNode
 import FlotillaSecurity
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 import X509
 
 /// Both sides of a connection that is refused log the cause.
-@Suite(.timeLimit(.minutes(2))) struct RefusalLogTests {
+@Suite(.timeLimit(.minutes(2)), .realTime, .serialized) struct RefusalLogTests {
     private typealias Made = ForeignCertificate
     private let day = ForeignCertificate.day
 

@@ -6,10 +6,11 @@ import FlotillaStorage
 import FlotillaWire
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// Nodes and clients with certificates, and without.
-@Suite(.timeLimit(.minutes(2))) struct SecureNodeTests {
+@Suite(.timeLimit(.minutes(2)), .realTime, .serialized) struct SecureNodeTests {
     private func stage(_ name: String) throws -> CertificateStage {
         let stage = try CertificateStage()
         try stage.write(name)

@@ -1,11 +1,12 @@
 import FlotillaWire
 import NIOCore
 import NIOPosix
+import TestSupport
 import Testing
 
 @testable import FlotillaSecurity
 
-@Suite(.timeLimit(.minutes(1))) struct SilentPeerTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct SilentPeerTests {
     @Test func `whoever dials does not wait for ever for a handshake`() async throws {
         let stage = try CertificateStage()
         try stage.write("client/app")

@@ -4,11 +4,12 @@ import Foundation
 import NIOCore
 import NIOEmbedded
 import NIOSSL
+import TestSupport
 import Testing
 
 /// What swift-nio-ssl and BoringSSL do beyond their documentation, and what nodes and clients are built on. When one of these
 /// fails after an update, look at who relies on it.
-@Suite(.timeLimit(.minutes(1))) struct TLSLibraryTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct TLSLibraryTests {
     /// A client and a node without a network.
     private struct Pair {
         let client: EmbeddedChannel
@@ -114,7 +115,8 @@ import Testing
     }
 
     /// Nobody verifies it again for up to a week, so a certificate may have expired since.
-    @Test func `a resumed session still has its certificate, whose time can be looked at`() async throws {
+    @Test(.requires("openssl"))
+    func `a resumed session still has its certificate, whose time can be looked at`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         let listener = try await TLSListener(try TLSSettings(try await stage.credentials()))

@@ -1,11 +1,12 @@
 import FlotillaWire
 import Foundation
 import NIOSSL
+import TestSupport
 import Testing
 
 @testable import FlotillaSecurity
 
-@Suite(.timeLimit(.minutes(1))) struct TLSSettingsTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct TLSSettingsTests {
     /// Settings with a new certificate.
     private func settings(
         _ name: String, _ stage: CertificateStage, days: Int = 1, start: TimeInterval = 0,

@@ -2,11 +2,12 @@ import FlotillaSecurity
 import FlotillaWire
 import Foundation
 import SwiftASN1
+import TestSupport
 import Testing
 import X509
 
 /// Files with which no connection would open are refused, with the cause.
-@Suite(.timeLimit(.minutes(1))) struct UnfitCertificateTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct UnfitCertificateTests {
     private typealias Made = ForeignCertificate
 
     /// The refusal of a chain with these extensions in its intermediate authority and in its certificate.
@@ -95,11 +96,13 @@ import X509
         #expect(refusals == ["nothing", "certs/tls.crt \(cause)"])
     }
 
-    @Test(arguments: [
-        ("rsa:1024", "has an RSA key of 1024 bits, which is too short: use a P-256"),
-        ("rsa:2048 -sigopt rsa_padding_mode:pss", "is signed with RSA-PSS, which is not supported: use ECDSA"),
-        ("ec -pkeyopt ec_paramgen_curve:secp256k1", "has a key for secp256k1, which is not supported: use a P-256"),
-    ])
+    @Test(
+        .requires("openssl"),
+        arguments: [
+            ("rsa:1024", "has an RSA key of 1024 bits, which is too short: use a P-256"),
+            ("rsa:2048 -sigopt rsa_padding_mode:pss", "is signed with RSA-PSS, which is not supported: use ECDSA"),
+            ("ec -pkeyopt ec_paramgen_curve:secp256k1", "has a key for secp256k1, which is not supported: use a P-256"),
+        ])
     func `a kind of key or signature that is not supported is named`(key: String, cause: String) async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
@@ -108,7 +111,7 @@ import X509
         #expect(refusal.hasPrefix("certs/ca.crt: the certificate in line 1 \(cause)"), "\(refusal)")
     }
 
-    @Test func `a key in SEC1 needs no public part`() async throws {
+    @Test(.requires("openssl")) func `a key in SEC1 needs no public part`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1")
         try stage.openssl("ec -in tls.key -no_public -out bare.key")

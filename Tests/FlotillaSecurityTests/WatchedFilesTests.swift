@@ -3,10 +3,11 @@ import FlotillaSecurity
 import FlotillaWire
 import Foundation
 import Synchronization
+import TestSupport
 import Testing
 import X509
 
-@Suite(.timeLimit(.minutes(1))) struct WatchedFilesTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct WatchedFilesTests {
     @Test func `new certificates count once they stay`() async throws {
         let stage = try CertificateStage()
         try stage.write("node/n1", days: 1)

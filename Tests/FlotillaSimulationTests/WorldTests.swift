@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import TestSupport
 import Testing
 
 @testable import FlotillaSimulation
@@ -33,7 +34,7 @@ struct WorldTests {
         #expect(world.report.answers > 100)
     }
 
-    @Test(arguments: 1...6 as ClosedRange<UInt64>)
+    @Test(arguments: seeds(quick: 2, full: 6))
     func `does the same again from the same seed, byte for byte`(seed: UInt64) {
         var lines: [[String]] = [[], []]
         var hashes: [UInt64] = []

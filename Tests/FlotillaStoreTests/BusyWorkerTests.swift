@@ -3,10 +3,11 @@ import FlotillaMachines
 import FlotillaStore
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// One worker of a client has a long job while another one does thousands of short ones.
-@Suite(.serialized, .timeLimit(.minutes(4))) struct BusyWorkerTests {
+@Suite(.serialized, .timeLimit(.minutes(4)), .realTime) struct BusyWorkerTests {
     private func add(_ count: Int, _ text: String, to jobs: ClusterClient<Queue>) async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             for _ in 0..<count {

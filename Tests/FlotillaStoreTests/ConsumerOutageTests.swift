@@ -4,12 +4,13 @@ import FlotillaWire
 import Foundation
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// The queue's only node is down for longer than a command may take, while a client and its workers go on.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct ConsumerOutageTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ConsumerOutageTests {
     /// Keeps a worker and its task between the parts of a test.
     private final class Kept: Sendable {
         let worker = Mutex<QueueConsumer?>(nil)

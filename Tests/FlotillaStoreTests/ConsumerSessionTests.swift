@@ -3,12 +3,13 @@ import FlotillaStore
 import FlotillaWire
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// The session of a client with consumers ends, as when the client was cut off or suspended for longer than the lease.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct ConsumerSessionTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ConsumerSessionTests {
     private func withQueue(_ body: (FlotillaClient, ClusterClient<Queue>) async throws -> Void) async throws {
         try await withNodes(1) { nodes in
             let client = try await FlotillaClient.connect(to: [nodes[0].store.node.address])

@@ -4,10 +4,11 @@ import FlotillaMachines
 import FlotillaStore
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// A worker gives a message back, and another worker of the same client takes it before the first has its answer.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct GiveBackTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct GiveBackTests {
     /// Runs tasks a moment late, as a busy host does.
     private final class LateExecutor: TaskExecutor {
         func enqueue(_ job: consuming ExecutorJob) {

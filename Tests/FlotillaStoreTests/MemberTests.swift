@@ -4,10 +4,11 @@ import FlotillaMachines
 import FlotillaStore
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// Members that are added, removed and asked, on nodes in this process.
-@Suite(.timeLimit(.minutes(2))) struct MemberTests {
+@Suite(.timeLimit(.minutes(2)), .realTime) struct MemberTests {
     /// Has all nodes join the store of the first one.
     private func join(_ nodes: [StoreNode]) async throws {
         for node in nodes[1...] { try await node.store.join(nodes[0].store.node.address, timeout: .seconds(30)) }

@@ -3,10 +3,11 @@ import FlotillaMachine
 import FlotillaMachines
 import FlotillaStore
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// Calls that name the nodes of a cluster's members.
-@Suite(.timeLimit(.minutes(2))) struct NamedMemberTests {
+@Suite(.timeLimit(.minutes(2)), .realTime) struct NamedMemberTests {
     private static let patience = Duration.seconds(20)
 
     /// Runs a test with three connected nodes.

@@ -8,10 +8,11 @@ import FlotillaWire
 import Foundation
 import Logging
 import NIOCore
+import TestSupport
 import Testing
 
 /// A node and its client in one process.
-@Suite(.timeLimit(.minutes(1))) struct NodeClientTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct NodeClientTests {
     @Test func `a node gives its process a client, without anybody knowing a port`() async throws {
         let directory = NSTemporaryDirectory() + "flotilla-own-" + UUID().uuidString
         // The run of the tests fails where something is left behind.

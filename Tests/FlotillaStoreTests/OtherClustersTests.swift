@@ -3,10 +3,11 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaStore
 import FlotillaWire
+import TestSupport
 import Testing
 
 /// Clusters that the client of a store creates beside it.
-@Suite(.timeLimit(.minutes(2))) struct OtherClustersTests {
+@Suite(.timeLimit(.minutes(2)), .realTime) struct OtherClustersTests {
     @Test func `the nodes of a store share the clusters that their clients create`() async throws {
         try await withNodes(3) { nodes in
             for node in nodes[1...] { try await node.store.join(nodes[0].store.node.address, timeout: .seconds(30)) }

@@ -2,13 +2,14 @@ import FlotillaMachines
 import FlotillaStore
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaClient
 
 /// A worker still has a message from a session that has ended, while another worker of the same client has it from the
 /// next session.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct QueueLateWorkerTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct QueueLateWorkerTests {
     /// Runs a test in which the second worker has a message that the first has not released yet.
     private func withOvertaken(
         _ body: (

@@ -3,10 +3,11 @@ import FlotillaMachines
 import FlotillaStore
 import FlotillaWire
 import NIOCore
+import TestSupport
 import Testing
 
 /// When a consumer is released without being stopped, its unsettled messages go to others.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct ReleasedConsumerTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ReleasedConsumerTests {
     /// Takes a job and fails, as user code may.
     private func fail(_ jobs: ClusterClient<Queue>) async throws {
         let consumer = try await jobs.consume(prefetch: 10)

@@ -6,10 +6,11 @@ import FlotillaWire
 import Foundation
 import Logging
 import NIOCore
+import TestSupport
 import Testing
 
 /// Other calls about single servers and members, over a socket.
-@Suite(.timeLimit(.minutes(2))) struct ServerControlTests {
+@Suite(.timeLimit(.minutes(2)), .realTime) struct ServerControlTests {
     private func withNode(_ body: (StoreNode, ClusterClient<Counter>) async throws -> Void) async throws {
         let directory = NSTemporaryDirectory() + "flotilla-control-" + UUID().uuidString
         defer { try? FileManager.default.removeItem(atPath: directory) }

@@ -4,10 +4,11 @@ import FlotillaStore
 import FlotillaWire
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 /// Several consumers of one client, some of which stop or are released.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct SharedConsumerTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct SharedConsumerTests {
     private final class Seen: Sendable {
         private let value = Mutex<[Queue.Delivery]>([])
         var all: [Queue.Delivery] { value.withLock { $0 } }

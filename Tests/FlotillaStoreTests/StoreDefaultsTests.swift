@@ -5,6 +5,7 @@ import FlotillaWire
 import Foundation
 import Logging
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import FlotillaStore
@@ -25,7 +26,7 @@ private struct Bell: StateMachine {
 }
 
 /// The settings that a store starts with.
-@Suite(.timeLimit(.minutes(1))) struct StoreDefaultsTests {
+@Suite(.timeLimit(.minutes(1)), .realTime, .serialized) struct StoreDefaultsTests {
     private func configuration(
         _ environment: [String: String], name: NodeName? = nil, listen: NodeAddress? = nil, directory: String? = nil
     ) throws -> NodeConfiguration {

@@ -2,10 +2,11 @@ import FlotillaClient
 import FlotillaStore
 import FlotillaWire
 import Foundation
+import TestSupport
 import Testing
 
 /// Three nodes with one store are started again after all of them were down.
-@Suite(.timeLimit(.minutes(2))) struct StoreOrderTests {
+@Suite(.timeLimit(.minutes(2)), .realTime, .serialized) struct StoreOrderTests {
     /// Starts three nodes with one store, and stops them.
     private func withStopped(
         _ body: (_ directory: String, _ addresses: [NodeAddress]) async throws -> Void

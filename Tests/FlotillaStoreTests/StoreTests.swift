@@ -6,10 +6,11 @@ import FlotillaWire
 import Foundation
 import Logging
 import NIOCore
+import TestSupport
 import Testing
 
 /// Stores on nodes in this process, which don't know each other at first.
-@Suite(.timeLimit(.minutes(2))) struct StoreTests {
+@Suite(.timeLimit(.minutes(2)), .realTime, .serialized) struct StoreTests {
     @Test func `nodes that were started alone become one store, which any of them may leave`() async throws {
         try await withNodes(3) { nodes in
             try await put("a", "of the first", nodes[0])

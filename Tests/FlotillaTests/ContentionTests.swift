@@ -1,7 +1,8 @@
 import Flotilla
+import TestSupport
 import Testing
 
-@Suite(.serialized, .timeLimit(.minutes(2))) struct ContentionTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ContentionTests {
     @Test(arguments: ["kv", "tree"]) func `600 updates of one key all succeed, with few attempts`(
         machine: String
     ) async throws {

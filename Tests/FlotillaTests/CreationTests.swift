@@ -1,11 +1,12 @@
 import FlotillaTestNode
+import TestSupport
 import Testing
 
 @testable import Flotilla
 @testable import FlotillaClient
 
 /// Clusters that applications start by themselves.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct CreationTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct CreationTests {
     @Test func `a client that knows a deleted cluster can delete the next one of its name`() async throws {
         try await withNode { node, client in
             let other = try await anotherClient(of: node)

@@ -1,12 +1,13 @@
 import FlotillaTestNode
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 @testable import Flotilla
 
 /// What an error says about the command that it ended.
-@Suite(.serialized, .timeLimit(.minutes(1))) struct FateTests {
+@Suite(.serialized, .timeLimit(.minutes(1)), .realTime) struct FateTests {
     @Test func `every error says what has become of the command`() {
         func fate(_ code: FlotillaError.Code) -> FlotillaError.Fate { FlotillaError(code, "").fate }
         // Those that have a name. One that is added is missing here, or in `fate`.

@@ -1,10 +1,11 @@
 import Flotilla
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// Keys and values as applications use them.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct KeyValueTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct KeyValueTests {
     @Test func `what is stored comes back, whatever it was given as`() async throws {
         try await withNode("kv") { _, client in
             let kv = try client.keyValue("kv")

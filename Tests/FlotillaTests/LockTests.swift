@@ -1,12 +1,13 @@
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Flotilla
 @testable import FlotillaClient
 
 /// Locks and elections among tasks, processes and failures.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct LockTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct LockTests {
     /// Who has the lock at the moment, and the tokens of all grants.
     private final class Owners: Sendable {
         private let state = Mutex<(count: Int, tokens: [LogIndex])>((0, []))

@@ -1,8 +1,9 @@
 import Flotilla
+import TestSupport
 import Testing
 
 /// The programs of newcomers do what they say.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct ProgramTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ProgramTests {
     @Test func `keys, text and JSON`() async throws {
         try await withNode("kv") { node, _ in
             var printed: [String] = []

@@ -1,9 +1,10 @@
 import Flotilla
 import NIOCore
+import TestSupport
 import Testing
 
 /// Queues as workers use them.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct QueueTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct QueueTests {
     @Test func `what was not settled goes to others when the loop is left, though its jobs are kept`() async throws {
         try await withNode("queue") { node, client in
             let queue = try client.queue("queue")

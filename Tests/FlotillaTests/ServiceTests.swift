@@ -1,10 +1,11 @@
 import Flotilla
 import Logging
 import ServiceLifecycle
+import TestSupport
 import Testing
 
 /// A client among the services of an application.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct ServiceTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct ServiceTests {
     /// Uses the client, and has the group shut down.
     private struct Worker: Service {
         let client: FlotillaClient

@@ -1,13 +1,14 @@
 import FlotillaTestNode
 import NIOCore
 import Synchronization
+import TestSupport
 import Testing
 
 @testable import Flotilla
 
 /// Clusters of locks that do not answer. Nobody may take that for others who have the lock: a program that leaves its work to these
 /// would not do it at all.
-@Suite(.timeLimit(.minutes(1))) struct SilentLocksTests {
+@Suite(.timeLimit(.minutes(1)), .realTime) struct SilentLocksTests {
     /// Whether the node leaves commands unanswered.
     private final class Silence: Sendable {
         private let state = Mutex(false)

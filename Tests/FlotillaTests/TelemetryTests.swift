@@ -1,13 +1,14 @@
 import InMemoryTracing
 import Metrics
 import MetricsTestKit
+import TestSupport
 import Testing
 import Tracing
 
 @testable import Flotilla
 
 /// Spans and timers, as tools for databases expect them.
-@Suite(.serialized, .timeLimit(.minutes(1))) struct TelemetryTests {
+@Suite(.serialized, .timeLimit(.minutes(1)), .realTime) struct TelemetryTests {
     @Test func `each command and query is a span and is timed, with the error that it ended with`() async throws {
         try await withNode("kv", "counter") { node, _ in
             let client = try await anotherClient(of: node)

@@ -1,8 +1,9 @@
 import Flotilla
+import TestSupport
 import Testing
 
 /// Reads, writes and transactions of a tree, as applications use them.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct TreeTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct TreeTests {
     @Test func `paths have versions, a past, conditions and children`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")

@@ -1,10 +1,11 @@
 import Flotilla
 import Logging
 import ServiceLifecycle
+import TestSupport
 import Testing
 
 /// Watches, projections, triggers and changing answers.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct WatchTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct WatchTests {
     @Test func `a watch has the items, then each change, and ends with its cluster`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")

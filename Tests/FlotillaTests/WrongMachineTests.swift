@@ -1,8 +1,9 @@
 import Flotilla
+import TestSupport
 import Testing
 
 /// What is meant for one state machine never reaches another, which might read its bytes as something else.
-@Suite(.serialized, .timeLimit(.minutes(2))) struct WrongMachineTests {
+@Suite(.serialized, .timeLimit(.minutes(2)), .realTime) struct WrongMachineTests {
     @Test func `a put into a counter is refused, and the counter stays as it is`() async throws {
         try await withNode("counter", "kv") { _, client in
             let keys = try client.keyValue("counter")

@@ -7,7 +7,7 @@ import Testing
 /// other languages can be tested against them.
 ///
 /// `FLOTILLA_WRITE_VECTORS=1 make test FILTER=WireTests/VectorTests` writes them again.
-struct VectorTests {
+@Suite(.serialized) struct VectorTests {
     private static let root = URL(fileURLWithPath: #filePath).deletingLastPathComponent().deletingLastPathComponent()
     private static let folder = root.appendingPathComponent("Vectors/wire")
     private static let page = root.deletingLastPathComponent()
@@ -26,15 +26,9 @@ struct VectorTests {
         return (["# \(sample.name): \(sample.comment)"] + lines).joined(separator: "\n") + "\n"
     }
 
-    @Test("The vectors are written", .enabled(if: isWriting))
-    func write() throws {
-        try FileManager.default.createDirectory(at: Self.folder, withIntermediateDirectories: true)
-        for sample in Sample.all { try text(of: sample).write(to: file(of: sample), atomically: true, encoding: .utf8) }
-    }
-
-    @Test(
-        "Every message is its vector, and every vector is its message", .enabled(if: !isWriting), arguments: Sample.all)
+    @Test("Every message is its vector, and every vector is its message", arguments: Sample.all)
     func vectors(sample: Sample) throws {
+        if Self.isWriting { try self.text(of: sample).write(to: file(of: sample), atomically: true, encoding: .utf8) }
         let text = try String(contentsOf: file(of: sample), encoding: .utf8)
         let lines = text.split(separator: "\n").filter { !$0.hasPrefix("#") }
         let vector = try #require(bytes(inHexadecimal: lines.joined()))
@@ -43,13 +37,13 @@ struct VectorTests {
         #expect(text == self.text(of: sample))
     }
 
-    @Test("No vector is left over", .enabled(if: !isWriting))
+    @Test("No vector is left over")
     func leftOver() throws {
         let files = try FileManager.default.contentsOfDirectory(atPath: Self.folder.path)
         #expect(Set(files) == Set(Sample.all.map { $0.name + ".hex" }))
     }
 
-    @Test("The documented session has the same bytes as the vectors", .enabled(if: !isWriting))
+    @Test("The documented session has the same bytes as the vectors")
     func documentation() throws {
         let page = try String(contentsOf: Self.page, encoding: .utf8)
         for sample in Sample.session {

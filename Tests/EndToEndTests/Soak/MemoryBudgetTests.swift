@@ -1,10 +1,11 @@
 import Flotilla
 import Foundation
 import NIOCore
+import TestSupport
 import Testing
 
 /// Twenty trees, a deep queue and a greedy writer on nodes of 1 GiB. A node above that is killed, and the test fails.
-@Suite(.enabled(if: isSoakingMemory, "'make soak' runs it")) @MainActor final class MemoryBudgetTests {
+@Suite(.enabled(if: isSoakingMemory, "'make soak' runs it"), .realProcesses) @MainActor final class MemoryBudgetTests {
     private nonisolated static let limit = 1 << 30
     private var nodes: [NodeProcess] = []
     private var peak = 0

@@ -1,8 +1,9 @@
 import Flotilla
+import TestSupport
 import Testing
 
 /// The whole product under faults for a long time. `Tests/README.md` lists the checks and the variables.
-@Suite @MainActor struct SoakTests {
+@Suite(.realProcesses, .requiresOptimisedBuild) @MainActor struct SoakTests {
     /// A run of so many seconds must see each kind of command succeed `leastSuccesses` times.
     private static let longRun = 1_800
     private static let leastSuccesses = 20
