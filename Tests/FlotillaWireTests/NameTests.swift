@@ -36,7 +36,7 @@ struct NameTests {
         let node = try NodeName("n1")
         refuses("node name") { _ = try NodeName(text) }
         refuses("cluster name") { _ = try ClusterName(text) }
-        refuses("member name") { _ = try ServerID(name: text, node: node) }
+        refuses("server name") { _ = try ServerID(name: text, node: node) }
     }
 
     @Test("Bad names are refused on the wire too", arguments: bad)
