@@ -143,7 +143,7 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillareplicationlag
-          summary: "A follower is {{ $value }} entries behind its leader on {{ $labels.node }}"
+          summary: "A follower on {{ $labels.node }} is {{ $value }} entries behind its leader"
           description: >-
             More than the log keeps before a snapshot (log-tail-entries), so the follower may need a whole snapshot. See
             whether its node is up, its disk as fast as the others' and its network free; `flotilla overview --node
@@ -476,7 +476,7 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchiverfailing
-          summary: "The archiver has failed repeatedly in the last half hour"
+          summary: "The archiver has failed recently"
           description: >-
             {{ $value | humanize }} failures in the last fifteen minutes; its log names the cluster and the cause.
             Snapshots that are archived stay as they are.
