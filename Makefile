@@ -60,7 +60,7 @@ fleet:
 ifndef FLOTILLA_BIN
 	ops/need-packages $(LIBRARIES)
 	@echo "Fetching the dependencies, and compiling the node, the command line, the archiver and the exporter."
-	@echo "The first build takes up to 15 minutes on two cores. The last modules take minutes each, and print nothing."
+	@echo "The first build takes about 15 minutes on two cores. The last modules take minutes each, and print nothing."
 	FLOTILLA_TARGETS=$(FLEET) ops/compilers/swift-build
 endif
 
@@ -119,7 +119,7 @@ check: ## runs the lint, the unit tests and 50 simulated worlds
 # in Python need only the programs, so they run while the Swift tests compile.
 PHASES := 'test-sources! test-programs!' \
 	'test-etcd+test-fleet+test-released test-build!' \
-	'test-soak+test-deployment+test-clocked+test-end-to-end test-units+test-worlds'
+	'test-clocked+test-deployment+test-end-to-end+test-soak test-units+test-worlds'
 
 ifdef FILTER
 test:
