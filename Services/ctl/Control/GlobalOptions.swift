@@ -24,7 +24,9 @@ struct GlobalOptions: ParsableArguments {
 
     @Option(
         name: .customLong("timeout"),
-        help: ArgumentHelp("How long the whole command may take (default: 5.0).", valueName: "seconds"))
+        help: ArgumentHelp(
+            "How long to wait for each operation (default: 5.0, but different for some commands).",
+            valueName: "seconds"))
     var givenTimeout: Double?
 
     @Option(help: ArgumentHelp("The output format: text or json.", valueName: "format"))

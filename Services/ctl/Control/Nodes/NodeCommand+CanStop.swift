@@ -7,7 +7,7 @@ extension NodeCommand {
     struct CanStop: ControlCommand {
         static let configuration = CommandConfiguration(
             commandName: "can-stop",
-            abstract: "Checks whether a node can be stopped safely. Exits with 0 if so, and with 1 if not.",
+            abstract: "Checks whether a node can be stopped safely. Exits with 0 only if it can.",
             discussion: """
                 A node can be stopped if every cluster with a voter on that node has an up-to-date majority on other \
                 nodes. The command lists the clusters that would lose quorum. To restart or upgrade nodes, run these \

@@ -6,7 +6,7 @@ import FlotillaWire
 extension NodeCommand {
     struct Ready: ControlCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Checks whether a node has caught up since it started. Exits with 0 if so, and with 1 if not.",
+            abstract: "Checks whether a node has caught up since it started. Exits with 0 only if it has.",
             discussion: """
                 A node is ready when it uses the data directory that the fleet expects, and is an up-to-date voter in \
                 every cluster that depends on it. The node then stays ready until it restarts. Use this command as a \

@@ -29,6 +29,8 @@ struct NodeCommand: ParsableCommand {
                 have no member in any cluster, and must have been decommissioned or rebuilt. If a removed node \
                 returns, it serves no requests until you restart it with an empty data directory. Also remove the node \
                 from the 'peers' setting of the other nodes.
+
+                For a node that is running again after a rebuild, the command forgets only its old data directory.
                 """)
 
         @Argument(help: ArgumentHelp("The node's name or address.", valueName: "n1")) var node: String
