@@ -32,21 +32,14 @@ struct ChecksumTests {
         for (bytes, checksum) in Self.published { #expect(flotilla_crc32c_table(0, bytes, bytes.count) == checksum) }
     }
 
-    @Test("The hardware form gives the published values", .enabled(if: flotilla_crc32c_hardware_available()))
-    func hardware() {
-        for (bytes, checksum) in Self.published {
-            #expect(flotilla_crc32c_hardware(0, bytes, bytes.count) == checksum)
-        }
-    }
-
+    /// The library chooses the hardware form on every processor that has the instruction.
     @Test("The form that the library chooses gives the published values")
     func chosen() {
         for (bytes, checksum) in Self.published { #expect(Checksum.crc32c(bytes) == checksum) }
         #expect(Checksum.crc32c(UnsafeRawBufferPointer(start: nil, count: 0), continuing: 7) == 7)
     }
 
-    @Test(
-        "Both forms agree on every length and every offset", .enabled(if: flotilla_crc32c_hardware_available()))
+    @Test("The chosen form agrees with the table form on every length and every offset")
     func agreement() {
         let bytes = random(320)
         bytes.withUnsafeBytes { bytes in
@@ -54,19 +47,19 @@ struct ChecksumTests {
             for offset in 0...8 {
                 for count in 0...300 {
                     let table = flotilla_crc32c_table(0, base + offset, count)
-                    let hardware = flotilla_crc32c_hardware(0, base + offset, count)
-                    if table != hardware { Issue.record("they differ on \(count) bytes at offset \(offset)") }
+                    let chosen = flotilla_crc32c(0, base + offset, count)
+                    if table != chosen { Issue.record("they differ on \(count) bytes at offset \(offset)") }
                 }
             }
         }
     }
 
     @Test(
-        "Both forms agree on input that is summed in lanes", .enabled(if: flotilla_crc32c_hardware_available()),
+        "The chosen form agrees with the table form on input that is summed in lanes",
         arguments: [3_071, 3_072, 3_073, 6_143, 6_144, 100_003])
     func lanes(count: Int) {
         let bytes = random(count)
-        #expect(flotilla_crc32c_hardware(7, bytes, count) == flotilla_crc32c_table(7, bytes, count))
+        #expect(flotilla_crc32c(7, bytes, count) == flotilla_crc32c_table(7, bytes, count))
     }
 
     @Test("A checksum can be computed in two parts, wherever they meet")
