@@ -115,11 +115,11 @@ check: ## runs the lint, the unit tests and 50 simulated worlds
 	ops/need-packages $(LIBRARIES) $(LINTERS)
 	Tests/scripts/run-parts 'lint! test-build!' 'test-units test-worlds'
 
-# The phases of `test`. Suites that wait for clocks run one after the other, beside work that only computes. The suites
-# in Python need only the programs, so they run while the Swift tests compile.
+# The phases of `test`. Suites that wait for clocks run beside work that only computes. The suites in Python need only
+# the programs, so they run while the Swift tests compile.
 PHASES := 'test-sources! test-programs!' \
 	'test-etcd+test-fleet+test-released test-build!' \
-	'test-clocked+test-deployment+test-end-to-end+test-soak test-units+test-worlds'
+	'test-clocked+test-end-to-end test-units+test-deployment test-worlds'
 
 ifdef FILTER
 test:
@@ -131,9 +131,9 @@ test: ## runs all suites, which every change must pass (FILTER=KernelTests: one 
 	FLOTILLA_TEST_NO_SKIPS=1 Tests/scripts/run-parts $(PHASES)
 endif
 
-test-all: ## also runs the full searches, the instruction counts and a build outside the checkout
+test-all: ## also runs the full searches, a short soak test, instruction counts and an outside build
 	ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS) valgrind
-	FLOTILLA_TEST_NO_SKIPS=1 FLOTILLA_TEST_ALL=1 Tests/scripts/run-parts $(PHASES) 'test-outside test-pieces'
+	FLOTILLA_TEST_NO_SKIPS=1 FLOTILLA_TEST_ALL=1 Tests/scripts/run-parts $(PHASES) 'test-soak test-outside test-pieces'
 
 test-debug:
 	ops/need-packages $(LIBRARIES) $(TOOLS)
@@ -196,11 +196,11 @@ test-worlds:
 
 test-pieces:
 	# Without those of the gateway, whose release build would take a quarter of an hour.
-	$(MAKE) pieces
-	Benchmarks/scripts/bench-check
+	$(IN_BACKGROUND) $(MAKE) pieces
+	$(IN_BACKGROUND) Benchmarks/scripts/bench-check
 
 test-outside:
-	FLOTILLA_BIN=$(QUICK) Tests/scripts/outside-test
+	FLOTILLA_BIN=$(QUICK) $(IN_BACKGROUND) Tests/scripts/outside-test
 
 ##@ Search for faults, and measure
 
