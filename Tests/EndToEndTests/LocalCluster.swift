@@ -135,7 +135,7 @@ final class LocalCluster {
 
     private func remove() async {
         for node in nodes where node.isRunning { node.signal(SIGKILL) }
-        for node in nodes { _ = try? await node.ended() }
+        for node in nodes { await #expect(throws: Never.self) { try await node.ended() } }
         for disk in smallDisks { disk.remove() }
         try? FileManager.default.removeItem(at: directory)
     }

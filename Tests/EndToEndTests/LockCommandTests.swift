@@ -112,7 +112,7 @@ import Testing
         try await withLocks { cluster, programs in
             let holder = try await hold(
                 Self.deafWorker, options: ["--lease", "3", "--grace", "600"], in: cluster, programs)
-            holder.signal(signal)
+            holder.signalWithoutChildren(signal)
             let next = try await lock("--", "sh", "-c", "! kill -0 \(worker(of: holder))", in: cluster)
             #expect(next.status == 0)
             guard signal == SIGSTOP else { return }

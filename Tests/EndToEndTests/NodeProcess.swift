@@ -111,7 +111,7 @@ final class NodeProcess: Sendable {
     }
 
     /// Sends it a signal.
-    func signal(_ signal: Int32) { kill(process.withLock { $0.processIdentifier }, signal) }
+    func signal(_ signal: Int32) { process.withLock { $0.send(signal) } }
 
     /// Waits for its end and returns its status.
     @discardableResult

@@ -10,6 +10,12 @@ extension Process {
     /// and the first one would seem to run until the second has ended.
     func runInTurn() throws { try Self.starting.withLock { _ in try run() } }
 
+    /// Sends a signal to the program. SIGKILL also ends the program's children, unless they have left its process group.
+    ///
+    /// Foundation reaps a program only after its children have ended. The backtracer of a crashing program never ends if
+    /// the program is killed, and an unreaped program blocks all later exit tests of Swift Testing.
+    func send(_ signal: Int32) { kill(signal == SIGKILL ? -processIdentifier : processIdentifier, signal) }
+
     /// Starts the program without input. It prints into new files; its errors go to `output` unless they have their own.
     ///
     /// The files are closed here, since Foundation would keep them open for ever. With more than 1,350 open files the next

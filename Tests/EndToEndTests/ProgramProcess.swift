@@ -30,7 +30,10 @@ final class ProgramProcess: Sendable {
     var isRunning: Bool { process.withLock { $0.isRunning } }
 
     /// Sends it a signal.
-    func signal(_ signal: Int32) { kill(process.withLock { $0.processIdentifier }, signal) }
+    func signal(_ signal: Int32) { process.withLock { $0.send(signal) } }
+
+    /// Sends a signal to the program, and never to its children.
+    func signalWithoutChildren(_ signal: Int32) { kill(process.withLock { $0.processIdentifier }, signal) }
 
     /// Sends it SIGSTOP, and waits until all its threads have stopped.
     func stopped() async throws {
