@@ -6,13 +6,13 @@ SHELL := /bin/bash
 	bench-trees benchmarks build chaos check clean cluster compose-test demo docs etcd-clients etcd-fuzz \
 	etcd-messages fleet format help install lint models mutants package page-test pieces programs shop simulate \
 	simulate-coverage soak test test-all test-build test-clocked test-debug test-deployment test-end-to-end \
-	test-etcd test-fleet test-outside test-pieces test-programs test-released test-soak test-sources test-units \
-	test-worlds
+	test-etcd test-fleet test-outside test-pieces test-programs test-released test-soak test-sources test-tools \
+	test-units test-worlds
 
 SOURCES := Package.swift Libraries Services Examples Tests Benchmarks/Package.swift Benchmarks/Sources Benchmarks/Codecs Benchmarks/Trees \
 	Benchmarks/Creation Benchmarks/Halls Benchmarks/Neighbours Benchmarks/States Benchmarks/ThreeNodes
 SEEDS ?= 1..10000
-WORLDS ?= $(if $(FLOTILLA_TEST_ALL),300,50)
+WORLDS ?= $(if $(filter 1,$(FLOTILLA_TEST_ALL)),300,50)
 # Where `make install` puts things; DESTDIR stands for the root of the system.
 PREFIX ?= /usr/local
 export PREFIX DESTDIR
@@ -126,12 +126,13 @@ test:
 	ops/need-packages $(LIBRARIES) $(TOOLS)
 	Tests/scripts/test-part '$(FILTER)' $(CLOCKED)
 else
-test: ## runs all suites, which every change must pass (FILTER=KernelTests: one folder of Tests)
+test: ## runs all suites, which every change must pass (FILTER=KernelTests: one folder of Swift tests)
 	ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS)
 	FLOTILLA_TEST_NO_SKIPS=1 Tests/scripts/run-parts $(PHASES)
 endif
 
 test-all: ## also runs the full searches, a short soak test, instruction counts and an outside build
+	$(if $(FILTER),$(error test-all takes no FILTER. Run: FLOTILLA_TEST_ALL=1 make test FILTER=$(FILTER)))
 	ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS) valgrind
 	FLOTILLA_TEST_NO_SKIPS=1 FLOTILLA_TEST_ALL=1 Tests/scripts/run-parts $(PHASES) 'test-soak test-outside test-pieces'
 
@@ -144,11 +145,15 @@ test-debug:
 	Tests/scripts/build-tests
 	FLOTILLA_BIN=$(CURDIR)/$(QUICK) Tests/scripts/run-tests --debug --filter EndToEndTests.SimulatorTests
 
-# The parts of `test` and `test-all`. A part that is made individually first builds what it needs.
+# The parts of `test` and `test-all`. A part that is made individually first installs and builds what it needs.
 ifeq ($(MAKELEVEL),0)
 test-units test-clocked test-end-to-end test-deployment test-soak: test-build
 test-etcd test-fleet test-released test-worlds test-outside: test-programs
+test-sources test-programs test-build: test-tools
 endif
+
+test-tools:
+	ops/need-packages $(LIBRARIES) $(TOOLS)
 
 test-sources: lint
 	Tests/scripts/check
@@ -234,8 +239,8 @@ soak:
 	FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} Tests/scripts/run-tests --filter SlowLinksSoakTests
 	FLOTILLA_SOAK_MEMORY=1 FLOTILLA_SOAK_SECONDS=$${FLOTILLA_SOAK_SECONDS:-1800} \
 		Tests/scripts/run-tests --no-parallel --filter MemoryUseTests --filter MemoryBudgetTests
-	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_growth
-	FLOTILLA_BIN=$(QUICK) FLOTILLA_TEST_CLUSTERS=1000 $(PYTHON_TESTS) test_lost_fleet -k many_clusters
+	FLOTILLA_BIN=$(or $(FLOTILLA_BIN),$(QUICK)) $(PYTHON_TESTS) test_growth
+	FLOTILLA_BIN=$(or $(FLOTILLA_BIN),$(QUICK)) FLOTILLA_TEST_CLUSTERS=1000 $(PYTHON_TESTS) test_lost_fleet -k many_clusters
 
 etcd-clients:
 	ops/need-packages $(LIBRARIES) $(TOOLS) patroni postgresql python3-etcd python3-venv
