@@ -126,7 +126,7 @@ test:
 	ops/need-packages $(LIBRARIES) $(TOOLS)
 	Tests/scripts/test-part '$(FILTER)' $(CLOCKED)
 else
-test: ## runs all suites, which every change must pass (FILTER=KernelTests: one folder of Swift tests)
+test: ## runs the suites that every change must pass (FILTER=KernelTests: one folder of Swift tests)
 	ops/need-packages $(LIBRARIES) $(TOOLS) $(LINTERS)
 	FLOTILLA_TEST_NO_SKIPS=1 Tests/scripts/run-parts $(PHASES)
 endif
