@@ -94,6 +94,7 @@ let libraries: [Target] = [
     library("FlotillaText", in: "Protocol", ["FlotillaWire"]),
     library("FlotillaAccess", in: "Protocol", ["FlotillaWire"]),
     library("FlotillaConsensus", in: "Node", ["FlotillaWire"], settings: hot + counted),
+    library("FlotillaFleet", in: "Node", ["FlotillaWire", "FlotillaConsensus"], settings: hot + counted),
     library("FlotillaStorage", in: "Node", ["FlotillaWire", "CFlotilla", nioCore, deque], settings: hot + counted),
     library("FlotillaMachine", in: "StateMachines", ["FlotillaWire", nioCore], settings: hot + counted),
     library(
@@ -104,8 +105,9 @@ let libraries: [Target] = [
     library(
         "FlotillaKernel", in: "Node",
         [
-            "FlotillaWire", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine", nioCore, deque,
-            heap,
+            "FlotillaWire", "FlotillaAccess", "FlotillaConsensus", "FlotillaFleet", "FlotillaStorage",
+            "FlotillaMachine",
+            nioCore, deque, heap,
         ], settings: hot + counted),
     library("FlotillaDNS", in: "Protocol", [nioCore, nioPosix]),
     // Certificates, keys and TLS, for clients and servers.
@@ -189,8 +191,7 @@ let services: [Target] = [
         [
             "Flotilla", "FlotillaClient", "FlotillaText", "FlotillaMachine", "FlotillaMachines", "FlotillaSecurity",
             "FlotillaStorage", "FlotillaWire", "FlotillaCommandLine", nioCore, nioPosix, logging, arguments, histogram,
-            system,
-            x509,
+            system, x509, "FlotillaFleet",
         ]),
     part("FlotillaSimulator", in: "Services/simulate/Simulator", ["FlotillaSimulation", arguments]),
     program("FlotillaSimulateCommand", in: "Services/simulate/Main", ["FlotillaSimulator", arguments]),
@@ -201,7 +202,7 @@ let services: [Target] = [
         [
             "FlotillaClient", "FlotillaText", "FlotillaMachine", "FlotillaMachines", "FlotillaStorage", "FlotillaWire",
             "FlotillaServing", "FlotillaCommandLine", "CZlib", grdb, hummingbird, arguments, lifecycle, logging,
-            nioCore, nioPosix,
+            "FlotillaFleet", nioCore, nioPosix,
         ]),
     program("FlotillaArchiverCommand", in: "Services/archiver/Main", ["FlotillaArchive"]),
     part(
@@ -257,6 +258,7 @@ let testTargets: [Target] = [
     tests("SeatsTests", ["Seats", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
     tests("BankTests", ["Accounts", "FlotillaCoding", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
     tests("FlotillaConsensusTests", ["FlotillaConsensus", "FlotillaWire"]),
+    tests("FlotillaFleetTests", ["FlotillaFleet", "FlotillaConsensus", "FlotillaWire"]),
     tests("FlotillaStorageTests", ["FlotillaStorage", "FlotillaWire", "CFlotilla", nioCore, deque]),
     tests(
         "FlotillaNodeTests",
@@ -304,7 +306,7 @@ let testTargets: [Target] = [
         "FlotillaKernelTests",
         [
             "FlotillaKernel", "FlotillaAccess", "FlotillaWire", "FlotillaConsensus", "FlotillaStorage",
-            "FlotillaMachine", "FlotillaMachines", nioCore,
+            "FlotillaFleet", "FlotillaMachine", "FlotillaMachines", nioCore,
         ]),
     tests(
         "FlotillaSimulationTests",

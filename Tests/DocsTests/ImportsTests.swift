@@ -6,7 +6,7 @@ import Testing
     /// From the lowest to the highest, as in Package.swift.
     private static let layers = [
         "Protocol/CFlotilla", "Protocol/FlotillaWire", "Protocol/FlotillaText", "Protocol/FlotillaAccess",
-        "Node/FlotillaConsensus", "Node/FlotillaStorage", "StateMachines/FlotillaMachine",
+        "Node/FlotillaConsensus", "Node/FlotillaFleet", "Node/FlotillaStorage", "StateMachines/FlotillaMachine",
         "StateMachines/FlotillaMachines", "StateMachines/FlotillaCoding", "Node/FlotillaKernel", "Protocol/FlotillaDNS",
         "Protocol/FlotillaSecurity", "Node/FlotillaNode", "Node/FlotillaSimulation", "StateMachines/FlotillaTesting",
         "SDK/FlotillaClient", "SDK/FlotillaStore", "SDK/Flotilla", "SDK/FlotillaEmbedded",
@@ -35,7 +35,8 @@ import Testing
     /// The kernel must not be able to wait. So neither it nor these layers import anything that does I/O, has threads or
     /// reads clocks.
     @Test(arguments: [
-        "Protocol/FlotillaWire", "Protocol/FlotillaAccess", "Node/FlotillaConsensus", "StateMachines/FlotillaMachine",
+        "Protocol/FlotillaWire", "Protocol/FlotillaAccess", "Node/FlotillaConsensus", "Node/FlotillaFleet",
+        "StateMachines/FlotillaMachine",
         "StateMachines/FlotillaMachines", "Node/FlotillaKernel",
     ])
     func `the synchronous layers import no I/O`(library: String) throws {

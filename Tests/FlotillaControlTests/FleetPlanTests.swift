@@ -56,6 +56,24 @@ import Testing
         #expect(stuck.moves.isEmpty && stuck.stuck.count == 2)
     }
 
+    @Test func `members are not planned onto a candidate disk, or beyond a node's memory`() throws {
+        func moves(_ change: (inout NodeOverview) -> Void) throws -> Int {
+            let old = try state(leaders: Array(repeating: "n1", count: 8), flags: [:])
+            var new = old.nodes[0]
+            (new.node.id, new.node.name, new.servers) = (NodeID(high: 2, low: 2), try NodeName("n4"), [])
+            change(&new)
+            var fleet = FleetState(nodes: old.nodes + [new], clusters: [])
+            fleet.clusters = old.clusters
+            for index in fleet.clusters.indices {
+                fleet.clusters[index].servers[old.nodes[0].node.name]?.values = [NamedValue("state_bytes", 100)]
+            }
+            return MemberPlan(fleet).moves.count
+        }
+        #expect(try moves { _ in } == 6)
+        #expect(try moves { $0.values = [NamedValue("candidate_disk", 1)] } == 0)
+        #expect(try moves { $0.room.memory = Room.Space(freeBytes: 250, bytesWithReserve: 900, smallBytes: 1) } == 2)
+    }
+
     @Test(arguments: ["drained", "leads_as_last_resort"])
     func `leaders are spread over the willing nodes only`(flag: String) throws {
         let plan = LeaderPlan(evenlyIn: try state(leaders: ["n1", "n1", "n1", "n3"], flags: ["n3": flag]))

@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 import Testing
 
-@Suite("What format level 2 adds to the wire")
+@Suite("What format levels 2 and 3 add to the wire")
 struct HealingFramesTests {
     private let id = ClusterID(high: 1, low: 2)
     private let uid = ServerUID(high: 3, low: 4)
@@ -24,6 +24,33 @@ struct HealingFramesTests {
             var reader = WireReader(bytes)
             return try Value(from: &reader)
         }
+    }
+
+    @Test(arguments: [FormatLevel.original, .healing, .histories])
+    func `histories and sizes are read back after any optional fields`(level: FormatLevel) throws {
+        let history = HistoryID(rawValue: 7)
+        let member = Member(id: try ServerID("c@n1"), uid: uid, nodeID: node, address: NodeAddress(host: "h", port: 1))
+        var members = ClusterConfiguration(members: [member])
+        members.formatLevel = level
+        if level >= .histories { members.history = HistoryID(rawValue: 8) }
+        var joining = PeerMessage.StartServer.Joining(member: member, term: Term(1))
+        (joining.history, joining.size, joining.mayUseReserve) = (
+            history, MemberSize(memoryBytes: 1, diskBytes: 2), false
+        )
+        try check(
+            PeerMessage.StartServer(
+                cluster: id, name: try ClusterName("c"), machine: "kv", machineConfiguration: ByteBuffer(),
+                initial: members, joining: joining, createdAt: 1))
+        var line = PeerMessage.Leaderships.Cluster(cluster: id, server: uid, term: Term(1), leader: nil)
+        line.history = history
+        try check(PeerMessage.Leaderships(wantsAnswer: false, isLast: true, clusters: [line]))
+        var ends = [PeerMessage.DeletedCluster](
+            repeating: .init(cluster: id, index: LogIndex(1), term: Term(1)), count: 2)
+        ends[1].history = history
+        let deletion = PeerMessage.clustersDeleted(ends)
+        try check(deletion, deletion.encodeBody) { try PeerMessage.decode(.clustersDeleted, body: $0) }
+        let strays = HealingMessage.strays([Stray(cluster: id, server: uid, term: Term(1), history: history)])
+        try check(strays, strays.encodeBody, HealingMessage.decode)
     }
 
     @Test func `messages and requests are read back, and unknown kinds are skipped`() throws {

@@ -61,7 +61,8 @@ extension ClusterConfiguration {
             // The level decides how the votes of an open move count.
             guard move == nil || level <= formatLevel else { throw .notPermitted }
             changed.formatLevel = max(formatLevel, level)
-            if intent == nil { changed.pin() }
+            // A private store that already has this level stays without an intent.
+            if formatLevel < .healing { changed.pin() }
         }
         guard changed.members.contains(where: \.isVoter) else { throw .lastVoter }
         return changed

@@ -26,6 +26,7 @@ extension RaftServer {
         var alone = ClusterConfiguration(members: [member])
         alone.formatLevel = configuration.formatLevel
         alone.intent = configuration.intent.map { Intent(voters: $0.voters, isManaged: false) }
+        if alone.formatLevel >= .histories { alone.history = HistoryID(using: &random) }
         logTerms.append(count: 1, term: term)
         configurations.append(index: lastIndex, alone)
         adoptConfiguration(now: now)

@@ -23,7 +23,7 @@ extension Kernel {
         // A page never ends between two servers of one name, since the next page begins after that name.
         while count > 0, count < rest.count, rest[count].id == rest[count - 1].id { count += 1 }
         let empty = findEmptyNodes()
-        return NodeOverview(
+        var result = NodeOverview(
             node: identity, values: nodeValues,
             peers: peers.map { peer in
                 let missing = empty.filter { $0.new === peer }.reduce(0) { $0 + $1.missingMembers }
@@ -36,6 +36,8 @@ extension Kernel {
             },
             servers: rest.prefix(count).map { $0.show() }, histograms: [commitLatency], more: rest.count > count,
             dataDirectory: configuration.dataDirectory, zone: configuration.zone, release: .current)
+        result.room = room.capacity.room
+        return result
     }
 
     /// `nil` for a server whose record of creation can't be read. Such servers are only counted.
@@ -60,7 +62,7 @@ extension Kernel {
             NamedValue("format_level", UInt64(ownRow.level.rawValue)),
             NamedValue("auto_heal", configuration.healsAutomatically ? 1 : 0),
             NamedValue("configured_peers", UInt64(configuredPeers.count)),
-            NamedValue("candidate_disk", isCurrent(ownRow) ? 0 : 1),
+            NamedValue("candidate_disk", isCandidate(identity.id) ? 1 : 0),
             NamedValue("drained", drainedUntil == nil ? 0 : 1),
             NamedValue("leads_as_last_resort", configuration.leadsAsLastResort ? 1 : 0),
             NamedValue("connections", UInt64(links.count)),
@@ -111,9 +113,9 @@ extension Kernel {
 
     /// What is wrong with a server, or with other members of its cluster as far as it knows.
     private func note(on server: HostedServer) -> String {
-        server.failure?.description ?? knownDifference(of: server)?.description ?? shortage(of: server).map {
-            "short: \($0)"
-        } ?? ""
+        if let trouble = server.failure?.description ?? knownDifference(of: server)?.description { return trouble }
+        return shortage(of: server).map { "short: \($0)" } ?? obstacleToHealing(of: server).map { "blocked: \($0)" }
+            ?? ""
     }
 
     private func state(of server: HostedServer) -> String {

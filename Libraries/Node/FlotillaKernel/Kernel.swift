@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -53,6 +54,8 @@ import NIOCore
 /// - `Machines`: the effects, versions and failures of state machines
 /// - `Comparison`: whether the members of a cluster have come to the same state
 /// - `Storage`, `Snapshots`, `Archives`: segments and their repair, snapshots, backups
+///
+/// The rules for nodes, healing and histories are in `FlotillaFleet`. The kernel supplies their facts and acts on their decisions.
 ///
 /// State lives in three classes: `HostedServer` has what belongs to one server, `Peer` what is known of another node,
 /// and `Link` what waits on a connection. The kernel itself has the tables of these, and what all servers share.
@@ -191,6 +194,8 @@ public final class Kernel {
     var inquiries = NameInquiries()
     /// Until when clients are refused, because another disk is up under this node's name.
     var shutOutUntil: Instant?
+    var founding: NodeAdmission.Founding
+    var foundingWaiters = WaitList<(Kernel) -> Void>()
     var messagesToSelf: [HealingMessage] = []
 
     // MARK: The catalogue
@@ -364,9 +369,11 @@ public final class Kernel {
         rosterBook = RosterBook(recovered.roster ?? Roster())
         configuredPeers = seeds.map(\.name).filter { $0 != identity.name }
         startedAt = now
+        founding = NodeAdmission.Founding(
+            after: configuration.awaitsFleet ? configuration.redialDelay.upperBound * 2 : .zero, now: now)
         registrar = Registrar(incarnation: identity.incarnation, now: now)
         nextCensus = now
-        fleetWatch = FleetWatch(stableAfter: configuration.stableAfter, deadAfter: configuration.replaceAfter, now: now)
+        fleetWatch = FleetWatch(stableAfter: configuration.stableAfter, deadAfter: configuration.replaceAfter)
         fleetWatch.cameUp(identity.id, at: now)
         recoverRoster(of: recovered)
         for seed in seeds where seed.name != identity.name {

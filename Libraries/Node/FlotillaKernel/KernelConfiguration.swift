@@ -160,7 +160,7 @@ public struct KernelConfiguration: Sendable {
     public var rebuildAfter: Duration? = .seconds(600)
     /// Whether leaders on this node add, move and remove the members of managed clusters, and spread leadership.
     public var healsAutomatically = true
-    /// How long a majority of the nodes must not have heard of a node before managed clusters move their members away from it.
+    /// How long a voter must not have heard from a node before its managed cluster moves its member away from that node.
     /// `nil` for never.
     public var replaceAfter: Duration? = .seconds(1_800)
     /// How long a node must have been well before members or leaders are moved to it. A new leader is left alone for as long,
@@ -168,6 +168,8 @@ public struct KernelConfiguration: Sendable {
     package var stableAfter = Duration.seconds(60)
     /// Whether the node coordinates a census. Tests turn that off to have a fleet as it is during an upgrade.
     package var keepsCatalogue = true
+    /// Whether an empty node gives an existing fleet time to dial it before it creates a cluster or becomes ready.
+    package var awaitsFleet = true
     /// For how many days the data of deleted servers is kept, if there is room; 0 to remove it at once.
     public var discardedDays = 7
 

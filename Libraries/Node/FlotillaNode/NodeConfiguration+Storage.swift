@@ -35,6 +35,8 @@ extension NodeConfiguration {
         kernel.logFileBytes = walFileBytes
         kernel.segmentMaxBytes = segmentMaxBytes
         kernel.segmentMaxEntries = segmentMaxEntries
+        // No fleet knows a port that the system has just chosen.
+        if reservedPort != nil || listen.port == 0 && advertise == nil { kernel.awaitsFleet = false }
         return kernel
     }
 }

@@ -31,6 +31,8 @@ struct ClusterView: Encodable {
     var managed: Bool
     /// What it waits for; missing unless it has too few voters.
     var short: String?
+    /// Why a move was cancelled or can't begin; missing if there is no such move.
+    var blocked: String?
 
     init(_ cluster: ClusterPage.Cluster, in list: FlotillaClient.ClusterList) {
         state = list.presence(of: cluster.id).rawValue
@@ -38,6 +40,7 @@ struct ClusterView: Encodable {
         wanted_voters = intent?.voters
         managed = intent?.isManaged ?? false
         short = list.shortage(of: cluster.id)
+        blocked = list.obstacle(of: cluster.id)
         id = cluster.id.description
         name = cluster.name.description
         machine = cluster.machine

@@ -121,7 +121,7 @@ import Testing
         try fleet.addNode("n4", peers: ["n1": 1])
         #expect(fleet.run { fleet.sees(1, 4) })
         let error = try fleet.changeMembers(.add(on: fleet[4].name, .voter))?.failure
-        #expect(error?.code == .clusterChangeNotPermitted && error?.message.contains("format level 2") == true)
+        #expect(error?.code == .clusterChangeNotPermitted && error?.message.contains("format level 3") == true)
         try fleet.start("d", on: [1, 4])
         fleet.run(milliseconds: 2_000)
         #expect(fleet.server("d", on: 4)?.core.configuration.formatLevel == .original)

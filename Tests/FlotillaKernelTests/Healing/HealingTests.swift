@@ -45,11 +45,12 @@ struct HealingTests {
         #expect(fleet.run(atMost: 70_000) { fleet.server("c", on: 3) == nil })
     }
 
-    @Test func `stay on a node that only their leader misses`() throws {
+    @Test func `stay on a node that only a follower misses`() throws {
         let fleet = try KernelFleet.healing("aaaa") { $0.replaceAfter = .seconds(2) }
         try fleet.create(on: [1, 2, 3])
-        fleet.cut(fleet[1], fleet[3])
-        fleet.cut(fleet[2], fleet[3])
+        fleet.run(milliseconds: 3_000)
+        let followers = [1, 2, 3].filter { $0 != fleet.leader(of: "c") }
+        fleet.cut(fleet[followers[0]], fleet[followers[1]])
         fleet.run(milliseconds: 6_000)
         #expect(fleet.steps == [])
     }

@@ -65,6 +65,11 @@ extension KernelFleet {
         leader(of: name).flatMap { server(name, on: $0)?.core.committedConfiguration }
     }
 
+    /// What the leader of the cluster "c" reports.
+    func summary() -> ServerSummary? {
+        leader(of: "c").flatMap { self[$0].kernel.servers(after: nil).servers.first { $0.name.description == "c" } }
+    }
+
     /// The numbers of the nodes whose disks have a vote.
     func voters(of name: String = "c") -> [Int] {
         nodes.indices.filter { place in members(of: name)?.voters.contains { $0.nodeID == nodes[place].id } ?? false }

@@ -89,6 +89,8 @@ final class KernelFleet {
     var peersOfNodes: [NodeID: [(name: NodeName, address: NodeAddress)]] = [:]
     /// Nodes that stand for an earlier release: no hello from or to them has `Hello.fleetFeature`.
     var olderNodes: Set<NodeName> = []
+    /// The features that those hellos have instead.
+    var olderFeatures: UInt64 = 0
     /// The random numbers of a node's next start and of the one before. They are zero for other nodes.
     var starts: [NodeName: (number: UInt64, previous: UInt64)] = [:]
     /// How far the wall clocks of nodes are ahead. Those of other nodes show the true time.
@@ -122,6 +124,7 @@ final class KernelFleet {
         self.zones = zones.map(String.init)
         self.configuration = configuration
         self.configuration.keepsCatalogue = heals
+        self.configuration.awaitsFleet = false
         self.configuration.healsAutomatically = heals && configuration.healsAutomatically
         for number in 1...count {
             let name = try NodeName("n\(number)")
@@ -352,7 +355,7 @@ final class KernelFleet {
             var reader = bytes.getSlice(at: start, length: bytes.writerIndex - start).map({ WireReader($0) }),
             var hello = try? Hello(from: &reader)
         else { return }
-        hello.features = 0
+        hello.features = olderFeatures
         var body = ByteBuffer()
         hello.encode(into: &body)
         bytes.setBuffer(body, at: start)

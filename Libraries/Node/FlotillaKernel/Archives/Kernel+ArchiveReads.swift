@@ -25,7 +25,9 @@ extension Kernel {
             }
         case .readLog(let uid, let index, let timeout):
             withServer(uid, link, correlation) { serveLog(from: index, of: $0, ticket(timeout)) }
-        case .restoreServer(let request): restore(request, ticket(request.timeoutMilliseconds))
+        case .restoreServer(let request):
+            let waiting = ticket(request.timeoutMilliseconds)
+            whenFleetIsKnown(waiting) { $0.restore(request, waiting) }
         case .restorePart(let uid, let name, let position, let content):
             withServer(uid, link, correlation) { take(content, at: position, of: name, for: $0, ticket(60_000)) }
         case .restoreEntries(let uid, let entries, let timeout):

@@ -21,6 +21,7 @@ extension Kernel {
             guard request.cluster != .none, request.uid != .none else {
                 throw FlotillaError(.invalidArgument, "a member ID and a cluster ID are required")
             }
+            try checkOwnDisk()
             // The server holds the name from here on, so of two rivals at least one sees the other.
             let server = try createServer(start)
             askAllNodes(

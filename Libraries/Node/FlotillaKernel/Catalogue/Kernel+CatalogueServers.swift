@@ -1,5 +1,6 @@
 import FlotillaAccess
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -102,7 +103,7 @@ extension Kernel {
             on: rows.filter { $0.mark == .active }.map(\.name),
             zones: Dictionary(rows.map { ($0.name, $0.zone ?? "") }, uniquingKeysWith: min))
         updatePlanner()
-        let size = reconciler.planner.catalogueSize
+        let size = reconciler.planner.catalogueSize()
         var nodes = [identity.name]
         while nodes.count < size, let next = placement.place(name, besides: nodes) { nodes.append(next) }
         var initial = ClusterConfiguration(
@@ -112,7 +113,7 @@ extension Kernel {
                     address: row.address,
                     role: nodes.count == 2 && row.id != identity.id ? .promotable(target: .zero) : .voter)
             })
-        initial.formatLevel = .healing
+        initial.formatLevel = commonLevel(of: initial.members)
         initial.intent = Intent(voters: size, isManaged: true)
         let request = PeerMessage.StartServer(
             cluster: census.ballot.catalogue, name: name, machine: Catalogue.registryName,

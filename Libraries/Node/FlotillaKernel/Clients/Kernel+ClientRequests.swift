@@ -64,7 +64,8 @@ extension Kernel {
                 serve(ticket, by: server) { $0.readEntry(at: index, of: server, ticket) }
             }
         case .startServer(let request):
-            start(request, ticket(correlation, on: link, timeout: request.timeoutMilliseconds))
+            let ticket = ticket(correlation, on: link, timeout: request.timeoutMilliseconds)
+            whenFleetIsKnown(ticket) { $0.start(request, ticket) }
         case .meetNode(let name, let address, let timeout):
             meetNode(name, at: address, ticket(correlation, on: link, timeout: timeout))
         case .forgetNode(let name, let nodes, let isTrial, let timeout):

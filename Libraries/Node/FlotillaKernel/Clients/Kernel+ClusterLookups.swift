@@ -73,7 +73,7 @@ extension Kernel {
         let page = names.prefix(Limits.nodesPerPage).compactMap { name -> NodePage.Node? in
             guard name != identity.name else { return NodePage.Node(name: name, address: identity.address) }
             // If none was heard since the start, any of them may be the current one.
-            let peer = known[name].flatMap { currentNode(of: $0) ?? $0.last }
+            let peer = known[name].flatMap { lastHeard(of: $0) ?? $0.last }
             return peer.map { NodePage.Node(name: name, address: $0.addressForClients) }
         }
         return NodePage(nodes: page, more: names.count > page.count)

@@ -45,6 +45,7 @@ extension Kernel {
         if stopped[own.uid] != nil || wasHosted(own.uid) {
             throw FlotillaError(.notNew, "member \(own.uid) was on node \(identity.name) before")
         }
+        try checkOwnDisk()
         var members: [Member] = []
         for member in request.members {
             let (id, address) = try findNode(member.node)

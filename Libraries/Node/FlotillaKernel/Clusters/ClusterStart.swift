@@ -40,3 +40,8 @@ struct WaitingStart {
     /// When the start goes ahead with the nodes as they are.
     var limit: Instant
 }
+
+extension ClientRequest.StartCluster {
+    /// Clients before release 0.3 send no mode.
+    var effectiveMode: Mode { mode ?? (nodes.count == 1 ? .private : .named) }
+}

@@ -81,7 +81,8 @@ extension Kernel {
             notifyEndOfLife(of: server)
             addToEnding(server)
         }
-        let deleted = PeerMessage.DeletedCluster(cluster: server.creation.clusterID, index: end, term: term)
+        var deleted = PeerMessage.DeletedCluster(cluster: server.creation.clusterID, index: end, term: term)
+        deleted.history = server.core.configuration.history
         guard server.core.role != .leader || hasWaitedForOthers(server, deleted) else { return false }
         deleteWithCluster(server, deleted)
         return true

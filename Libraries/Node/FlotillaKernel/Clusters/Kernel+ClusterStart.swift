@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -11,6 +12,12 @@ extension Kernel {
 
     /// A client asks for a cluster to be started.
     func start(_ request: ClientRequest.StartCluster, ticket: RequestTicket) {
+        // A private store on a node without peers founds no fleet.
+        if request.effectiveMode == .private, configuredPeers.isEmpty { return awaitNodes(of: request, ticket) }
+        whenFleetIsKnown(ticket) { $0.awaitNodes(of: request, ticket) }
+    }
+
+    private func awaitNodes(of request: ClientRequest.StartCluster, _ ticket: RequestTicket) {
         let patience = min(Self.patienceWithNewNodes, (ticket.deadline - now) / 2)
         startOrWait(WaitingStart(request: request, ticket: ticket, limit: now + patience))
     }
@@ -39,7 +46,7 @@ extension Kernel {
     }
 
     private func startNow(_ request: ClientRequest.StartCluster, ticket: RequestTicket) {
-        let mode = request.mode ?? (request.nodes.count == 1 ? .private : .named)
+        let mode = request.effectiveMode
         if let running = starts[request.cluster] {
             starts[request.cluster]?.tickets = running.tickets + [ticket]
             return
@@ -117,6 +124,8 @@ extension Kernel {
                 "node \(identity.name) is not in the member list: ask one of \(names) to start the cluster")
         }
         if let namesake = servers[request.name] ?? stopped[request.name] { throw nameIsTaken(by: namesake) }
+        // `Store.join` needs a private store on a node that has lost its disk.
+        if mode != .private { try checkDisks(of: request) }
         var nodes: [(name: NodeName, id: NodeID, address: NodeAddress)] = []
         for name in request.nodes {
             let (id, address) = try findNode(name, orStandIn: true)
@@ -126,7 +135,7 @@ extension Kernel {
             throw neverMet(unmet.name)
         }
         for node in nodes where !node.id.isStandIn {
-            if let refusal = refusalOfMembers(on: node.id, named: node.name) { throw refusal }
+            try Eligibility(for: .addition).check(facts(about: node.id, named: node.name))
         }
         let members = nodes.map { node in
             Member(
@@ -168,29 +177,16 @@ extension Kernel {
         return ServerUID(high: word(0), low: word(1))
     }
 
-    /// The identity and the address of a node that is to get a member.
-    ///
-    /// - Parameter orStandIn: whether a configured node that was never met gets a stand-in. The roster has that as
-    ///   replaced, so the node gets the member when it is met.
-    func findNode(_ name: NodeName, orStandIn: Bool = false) throws(FlotillaError) -> (NodeID, NodeAddress) {
-        if name == identity.name { return (identity.id, identity.address) }
-        let named = peers.filter { $0.name == name }
-        let known = named.filter { $0.id != nil && ($0.isUp && !isFounded || mark(of: $0.id) != .replaced) }
-        let only = known.count == 1 ? known[0] : nil
-        if let peer = currentNode(of: known) ?? only, let id = peer.id { return (id, peer.address) }
-        // A guess could choose a node that no longer exists, and its member would never start.
-        guard known.isEmpty else {
-            throw FlotillaError(
-                .unreachable,
-                "node \(identity.name) knows \(known.count) nodes that were named \(name) one after the other, and is "
-                    + "connected to none of them")
+    /// The member for a node that runs on a candidate disk goes to the current disk, as if the node were down. Throws if
+    /// that leaves no majority, or if this node can't coordinate the start.
+    private func checkDisks(of request: ClientRequest.StartCluster) throws(FlotillaError) {
+        let absent = request.nodes.filter { candidateUp(named: $0) != nil }
+        if 2 * absent.count >= request.nodes.count {
+            let reasons = absent.map(Eligibility.Obstacle.candidate.reason).joined(separator: "; ")
+            throw FlotillaError(.clusterNotFormed, "no majority of \(request.name) can start: \(reasons)")
         }
-        guard orStandIn, unmetPeers.contains(name), let peer = named.first else { throw neverMet(name) }
-        return (NodeID(standInFor: name), peer.address)
-    }
-
-    private func neverMet(_ name: NodeName) -> FlotillaError {
-        FlotillaError(.unreachable, "node \(identity.name) has never heard from a node named \(name)")
+        // After this code, the client asks the node of another member.
+        do { try checkOwnDisk() } catch { throw FlotillaError(.unreachable, error.message) }
     }
 
     // MARK: Asking the members' nodes
@@ -242,7 +238,11 @@ extension Kernel {
         }
         // A busy node is asked again, so its member still counts as catching up.
         if refusal.code != .busy { logRefusal(of: server, on: peer, reason: refusal.message) }
-        for member in server.members where member.peer === peer { memberWasRefused(member.uid, of: server, refusal) }
+        for member in server.members where member.peer === peer {
+            memberWasRefused(member.uid, of: server, refusal)
+            // Other refusals may pass, for example once an old member on that node has learnt of its removal.
+            if refusal.code == .refused { copyWasRefused(to: member.uid, of: server, reason: refusal.message) }
+        }
         // The other node knows that the start was given up, so what is left of the cluster here is deleted too.
         if refusal.code == .deleted { startWasGivenUp(reply.cluster, by: peer) }
     }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -13,6 +14,14 @@ extension Kernel {
         output.records.append(
             .serverDeleted(tombstone.uid, tombstone.clusterID, index: tombstone.index, term: tombstone.term))
         deletions.add(tombstone, .written, at: now)
+    }
+
+    /// Remembers which history a deletion has ended.
+    func rememberHistory(of end: PeerMessage.DeletedCluster) {
+        guard ownRow.level >= .histories, let record = Tombstone(historyOf: end), !deletions.contains(record.uid) else {
+            return
+        }
+        addTombstone(record)
     }
 
     /// Reads the deletions that recovery has found in the write-ahead log.
@@ -73,7 +82,7 @@ extension Kernel {
         var confirmed: [ClusterID] = []
         for end in clusters {
             if let server = servers[end.cluster] ?? stoppedServers[end.cluster] {
-                guard mayAccept(end, server) else {
+                guard History(of: server.core).accepts(end) else {
                     // The other node need not say this again. It may be to host a new member, and is asked to start one
                     // once its list shows that it has none. So the cluster is not excluded before that.
                     confirmed.append(end.cluster)
@@ -81,7 +90,7 @@ extension Kernel {
                     continue
                 }
                 endWasHeard(of: end.cluster, by: peer)
-                guard isBelieved(peer, by: server) else { continue }
+                guard History(of: server.core).isNamed(by: end) || isBelieved(peer, by: server) else { continue }
                 if server.isStopped {
                     if server.core.commitIndex < end.index { delete(server, end) }
                     continue
@@ -102,6 +111,7 @@ extension Kernel {
             if deletions.lacksEnd(of: end.cluster) {
                 addTombstone(
                     Tombstone(uid: .random(using: &random), clusterID: end.cluster, index: end.index, term: end.term))
+                rememberHistory(of: end)
             }
             if starts[end.cluster] == nil, !deletions.mayForget(end.cluster) { confirmed.append(end.cluster) }
         }
@@ -115,21 +125,6 @@ extension Kernel {
     /// yet, and by one that can reach none of the members that it knows: others may have replaced them.
     private func isBelieved(_ peer: Peer, by server: HostedServer) -> Bool {
         server.core.isRemoved || !server.core.hasBeenMember || isMemberNode(peer, of: server) || isForsaken(server)
-    }
-
-    /// Whether an end can only be that of a server's own history.
-    ///
-    /// A shrink keeps the cluster's identity. So the members that were left behind, or another survivor, may end a history
-    /// that this server has left. After a shrink, and as an only voter, a member therefore accepts only an end that is in its
-    /// own log. A server that was removed, or has not joined yet, has nothing to lose.
-    private func mayAccept(_ end: PeerMessage.DeletedCluster, _ server: HostedServer) -> Bool {
-        let core = server.core
-        if core.endIndex == end.index, core.logTerms.term(at: end.index) == end.term { return true }
-        // Shrinks of release 0.1 skipped no terms.
-        guard core.logTerms.term(at: core.commitIndex) ?? .zero <= end.term else { return false }
-        if core.isRemoved { return true }
-        guard core.hasBeenMember else { return core.term.rawValue < end.term.rawValue + RaftServer.termsSkipped / 2 }
-        return core.lastTerm.rawValue < RaftServer.termsSkipped && core.configuration.voters.map(\.uid) != [server.uid]
     }
 
     private func reportRefusedEnd(of server: HostedServer, from peer: Peer) {

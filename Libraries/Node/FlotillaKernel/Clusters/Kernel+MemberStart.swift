@@ -30,9 +30,9 @@ extension Kernel {
     /// member may not know that it was removed, since the nodes of all members that it knows are gone. The leader tells
     /// it then.
     private func sendBelief(of server: HostedServer, to peer: Peer) {
-        let belief = PeerMessage.Leaderships.Cluster(
-            cluster: server.creation.clusterID, server: server.uid, term: server.core.term, leader: server.core.leader)
-        send(.leaderships(PeerMessage.Leaderships(wantsAnswer: false, isLast: false, clusters: [belief])), to: peer)
+        send(
+            .leaderships(PeerMessage.Leaderships(wantsAnswer: false, isLast: false, clusters: [server.belief])),
+            to: peer)
     }
 
     /// Tells another node that the requested member was deleted or lost here, so that a leader replaces it. The leader

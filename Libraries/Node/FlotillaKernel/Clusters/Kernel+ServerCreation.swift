@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -16,9 +17,7 @@ extension Kernel {
             throw FlotillaError(.busy, "node \(identity.name) knows of another census")
         }
         if let end = deletions.end(of: request.cluster) {
-            // If a leader has a later term than the end, one member has gone on alone before it heard of that end. After a
-            // shrink, terms say nothing: the end may be that of another survivor.
-            guard let term = request.joining?.term, term > end.term || term.rawValue >= RaftServer.termsSkipped else {
+            guard History.outlives(request.joining, end) else {
                 throw FlotillaError(.deleted, "cluster \(request.name) was deleted as a whole")
             }
             deletions.markAlive(request.cluster)
@@ -61,15 +60,10 @@ extension Kernel {
                 .unknownServer, "member \(member.uid) was deleted on node \(identity.name), or is lost there")
         }
         try check(member, of: request)
-        // A leaving node may have to coordinate a census.
-        if let refusal =
-            (request.name.isCatalogue
-                ? nil : refusalOfMembers(on: identity.id, named: identity.name) ?? refusalOfNewServer)
-            ?? refusal(ofLevel: request.initial.formatLevel, on: identity.id, named: identity.name)
-        {
-            throw refusal
-        }
-        return try make(member, of: request, insteadOf: existing)
+        let size = try admit(request)
+        let server = try make(member, of: request, insteadOf: existing)
+        room.reservations.add(size, for: server.uid, at: now)
+        return server
     }
 
     /// Whether a server comes from another attempt to start the same cluster, and a leader of the winning attempt has told it

@@ -79,7 +79,9 @@ struct Tombstones {
         guard let tombstone = gone[cluster].flatMap({ records[$0.server]?.tombstone }), tombstone.index > .zero else {
             return nil
         }
-        return PeerMessage.DeletedCluster(cluster: cluster, index: tombstone.index, term: tombstone.term)
+        var end = PeerMessage.DeletedCluster(cluster: cluster, index: tombstone.index, term: tombstone.term)
+        end.history = tombstone.history
+        return end
     }
 
     /// Whether a server of a cluster was deleted here, and no entry is known that ended the cluster.
@@ -105,7 +107,10 @@ struct Tombstones {
             return
         }
         // A cluster that has gone on after an end may have ended again. After a start the last end can come first.
-        if let known = end(of: cluster), known.term > tombstone.term {
+        // Of two records for one end, the record with the history counts.
+        if let known = end(of: cluster),
+            (known.term, known.history == nil ? 0 : 1) > (tombstone.term, tombstone.history == nil ? 0 : 1)
+        {
             single[cluster, default: []].append(uid)
             return
         }

@@ -1,5 +1,6 @@
 import FlotillaAccess
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 import NIOCore

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -8,7 +9,41 @@ extension Kernel {
     /// Whether the fleet has an identity. It gets one with its first census.
     package var isFounded: Bool { !rosterBook.standing.fleets.isEmpty }
 
-    func isCurrent(_ row: Roster.Node) -> Bool { !isFounded || roster.currentDisk(of: row.name)?.id == row.id }
+    func isCandidate(_ disk: NodeID) -> Bool { rosterBook.standing.candidates.contains(disk) }
+
+    /// The candidate that is up under a name, which may be this node.
+    func candidateUp(named name: NodeName) -> Roster.Node? {
+        roster.nodes.first { fleetWatch.isUp($0.id) && isCandidate($0.id) && $0.name == name }
+    }
+
+    /// The disk that a name means, and the address of its node.
+    ///
+    /// - Parameter orStandIn: whether a configured node that was never met gets a stand-in. The roster has that as
+    ///   replaced, so the node gets the member when it is met.
+    func findNode(_ name: NodeName, orStandIn: Bool = false) throws(FlotillaError) -> (NodeID, NodeAddress) {
+        if name == identity.name { return (identity.id, identity.address) }
+        let peer = isFounded ? roster.currentDisk(of: name).flatMap { peersByID[$0.id] } : try guessPeer(named: name)
+        if let peer, let id = peer.id { return (id, peer.address) }
+        guard orStandIn, unmetPeers.contains(name), let peer = peers.first(where: { $0.name == name }) else {
+            throw neverMet(name)
+        }
+        return (NodeID(standInFor: name), peer.address)
+    }
+
+    /// Like `findNode`, but prefers a candidate that is up. `Eligibility` decides whether that may take a member.
+    func findConnectedNode(_ name: NodeName) throws(FlotillaError) -> (NodeID, NodeAddress) {
+        guard let candidate = candidateUp(named: name) else { return try findNode(name) }
+        return (candidate.id, candidate.address)
+    }
+
+    func neverMet(_ name: NodeName) -> FlotillaError {
+        FlotillaError(.unreachable, "node \(identity.name) has never heard from a node named \(name)")
+    }
+
+    /// Throws if this node is a candidate, which must not act for its name.
+    func checkOwnDisk() throws(FlotillaError) {
+        if isCandidate(identity.id) { throw Eligibility.Obstacle.candidate.error(on: identity.name) }
+    }
 
     /// Puts this disk ahead of all that get its name later, once no other disk of the name counts.
     func raiseGenerationIfDue() {

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -67,19 +68,8 @@ extension Kernel {
         guard server.core.membershipRefusal == nil, server.core.configuration.formatLevel < .highest else { return }
         let level = commonLevel(of: server.core.configuration.members)
         guard level > server.core.configuration.formatLevel else { return }
+        let history = level >= .histories && History(of: server.core).needsIdentity ? HistoryID(using: &random) : nil
         // That is refused while a move is open.
-        _ = try? change(.raiseLevel(level), by: server)
-    }
-
-    /// Why a node may get no member of a cluster with this level; `nil` if it may.
-    func refusal(ofLevel level: FormatLevel, on node: NodeID, named name: NodeName) -> FlotillaError? {
-        guard level > roster[node]?.level ?? .original else { return nil }
-        guard fleetLevel < level || roster[node]?.zone == nil else {
-            return FlotillaError(.unreachable, "node \(name) has not switched to format level \(level) yet")
-        }
-        return FlotillaError(
-            .clusterChangeNotPermitted,
-            "the cluster has format level \(level), which node \(name) lacks: upgrade all nodes, and finish the upgrade "
-                + "(flotilla upgrade finish)")
+        _ = try? change(.raiseLevel(level), by: server) { $0.history = $0.history ?? history }
     }
 }

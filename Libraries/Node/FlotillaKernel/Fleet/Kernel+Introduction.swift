@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaWire
 import NIOCore
 
@@ -35,15 +36,18 @@ extension Kernel {
         let node = greeting.node
         let admission = NodeAdmission(
             own: NodeAdmission.Side(node: identity, roster: roster, introduction: greeting.introduction),
-            other: NodeAdmission.Side(node: node, roster: update.roster, introduction: introduction))
-        switch admission.decision {
+            other: NodeAdmission.Side(node: node, roster: update.roster, introduction: introduction),
+            features: link.features)
+        let decision = admission.decision
+        if case .refusedClaim = decision { founding.noteRefusedClaim(by: node, at: now) }
+        switch decision {
         case .connect: break
         // A forgotten node must learn so from the roster.
         case .shutOut where update.roster[identity.id]?.mark == .forgotten: break
         case .shutOut(let candidate):
             if candidate.id == identity.id, !peers.contains(where: \.isUp) { shutOut() }
             return refuseConnection(link, refusal(ofCandidate: candidate), sendsError: false)
-        case .differentFleets(let obstacle):
+        case .differentFleets(let obstacle), .refusedClaim(let obstacle):
             dialled?.refusalOfStranger = obstacle
             let reason =
                 "nodes \(identity.name) at \(identity.address) and \(node.name) at \(node.address) belong to different "
@@ -60,6 +64,7 @@ extension Kernel {
         // The other node may be adopting another fleet at this moment. It introduces itself again once it has this one.
         let isOtherFounded = !update.roster.fleets.isEmpty
         if greeting.wasFounded, !isOtherFounded, link.heals { return }
+        if isOtherFounded, !isFounded, dialled == nil, !ownRow.isUsed { output.healing.append(.fleetClaimed(by: node)) }
         merge(update.roster)
         guard !isForgotten, mark(of: node.id) != .forgotten else {
             return refuseConnection(link, refusal(ofForgotten: node) ?? refusalWhenForgotten, sendsError: false)

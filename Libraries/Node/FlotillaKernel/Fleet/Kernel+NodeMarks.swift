@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaWire
 
 /// What the marks of the roster mean for this node: it is leaving, empty or forgotten.
@@ -25,6 +26,7 @@ extension Kernel {
         guard mark <= .empty else { return FlotillaError(.invalidArgument, "this request sets no mark '\(mark)'") }
         guard isNew else { return nil }
         guard row.mark <= .empty else { return FlotillaError(.refused, "node \(row.name) (\(row.id)) is \(row.mark)") }
+        if mark > row.mark, isCandidate(row.id) { return Eligibility.Obstacle.candidate.error(on: row.name) }
         guard mark == .empty else { return nil }
         guard row.id == identity.id else {
             return FlotillaError(.invalidArgument, "only node \(row.name) itself can say that it is empty")
@@ -43,14 +45,6 @@ extension Kernel {
         // A power failure would bring back a server whose deletion is not on disk.
         guard disk.settled < disk.submitted || !output.records.isEmpty else { return nil }
         return FlotillaError(.busy, "node \(row.name) is still recording that its members are deleted")
-    }
-
-    /// Why a node may get no new member; `nil` if it may.
-    func refusalOfMembers(on node: NodeID, named name: NodeName) -> FlotillaError? {
-        let mark = mark(of: node)
-        guard mark != .active else { return nil }
-        let advice = mark <= .empty ? " (undo that with: flotilla node decommission \(name) --cancel)" : ""
-        return FlotillaError(.refused, "node \(name) is \(mark), and gets no members\(advice)")
     }
 
     /// Deletes the servers that were removed from their clusters, if this node is leaving. Called once a second.

@@ -1,3 +1,4 @@
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire

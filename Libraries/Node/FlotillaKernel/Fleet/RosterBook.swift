@@ -1,3 +1,4 @@
+import FlotillaFleet
 import FlotillaWire
 
 /// This node's copy of the roster, and how much of it is on disk and with the other nodes.

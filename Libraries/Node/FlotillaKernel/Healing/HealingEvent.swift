@@ -1,3 +1,4 @@
+import FlotillaFleet
 import FlotillaWire
 
 /// Something that the fleet has done by itself, for the log of the process. These are no cases of `KernelEvent`, since a new
@@ -7,6 +8,7 @@ package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
     case leaderBalanced(ClusterName, to: NodeName)
     case leaderUnwilling(ClusterName, to: NodeName)
     case fleetAdopted(FleetID)
+    case fleetClaimed(by: Hello.Node)
     case censusBegun(Ballot, reason: String)
     case censusFailed(Ballot, reason: String)
     case censusFinished(Ballot, names: Int)
@@ -20,6 +22,8 @@ package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
         case .leaderBalanced(let name, let node): "handing \(name) over to \(node), to spread the leaders"
         case .leaderUnwilling(let name, let node): "handing \(name) over to \(node), which is more willing to lead"
         case .fleetAdopted(let fleet): "this node belongs to fleet \(fleet)"
+        case .fleetClaimed(let node):
+            "node \(node.name) at \(node.address) has connected to this empty node, which therefore joins its fleet"
         case .censusBegun(let ballot, let reason): "census \(ballot.number) begins, because \(reason)"
         case .censusFailed(let ballot, let reason):
             "census \(ballot.number) has failed, and will be repeated: \(reason)"

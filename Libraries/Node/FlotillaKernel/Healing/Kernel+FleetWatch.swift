@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -25,19 +26,18 @@ extension Kernel {
 
     /// Gives the planner the nodes as they are now.
     func updatePlanner() {
-        let electorate = rosterBook.standing.electorate
+        let eligibility = Eligibility(for: .request, level: .healing)
         var nodes: [NodeID: Planner.Node] = [:]
         for row in roster.nodes {
-            var health = fleetWatch.health(of: row.id, in: electorate, at: now)
-            // The members of a node that has returned with another disk are rebuilt there.
-            if health == .dead, isUp(row.name) { health = .down }
-            var node = Planner.Node(name: row.name, zone: row.zone ?? "", health: health)
+            var node = Planner.Node(
+                name: row.name, zone: row.zone ?? "", health: fleetWatch.health(of: row.id, at: now))
             node.willingness = row.id == identity.id ? willingness : peersByID[row.id]?.willingness ?? .willing
-            node.takesMembers = row.mark == .active && row.level >= .healing && isCurrent(row)
+            node.takesMembers = eligibility.verdict(on: facts(about: row.id, named: row.name)) == .fits
+            node.isReplaced = row.mark == .replaced
             node.isRetired =
                 row.mark != .active && (row.mark != .replaced || roster.currentDisk(of: row.name)?.mark != .active)
             nodes[row.id] = node
         }
-        reconciler.update(Planner(nodes), versionNews: versionNews)
+        reconciler.update(Planner(nodes, deaths: fleetWatch.deaths(at: now)))
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -10,124 +11,122 @@ extension Kernel {
     func reconcile(_ server: HostedServer) {
         guard server.core.role == .leader else { return }
         let basis = Tenure.Basis(fleet: reconciler.version, configuration: server.core.configurationIndex)
-        guard server.tenure?.isSettled(on: basis) == false, server.core.membershipRefusal == nil, !server.cannotServe,
+        guard server.tenure?.isSettled(on: basis) == false, server.core.membershipRefusal == nil,
+            !server.cannotServe || server.hasOpenMove,
             !server.isCatalogue || server === catalogueServer
         else { return }
         observeNewcomers(of: server)
         let cluster = planned(server)
+        let decision = decide(for: cluster)
+        server.tenure?.note(decision)
         if let intent = cluster.configuration.intent, intent != server.core.configuration.intent {
             // The leader has just shown that it may make a change.
             _ = try? change(nil, by: server) { $0.intent = intent }
-        } else if case .take(let step, let reason) = decide(for: cluster) {
-            take(step, in: server, because: reason)
-        } else if !server.hasOpenMove, balance(server, cluster), isAtRest(server, cluster) {
+        } else if case .take(let step, let reason) = decision {
+            take(step, for: cluster, by: server, because: reason)
+        } else if !server.hasOpenMove, balance(server, cluster), isAtRest(cluster) {
             server.tenure?.settle(on: basis, at: now)
         }
     }
 
-    /// Whether a plan can change only with the fleet or the configuration.
-    private func isAtRest(_ server: HostedServer, _ cluster: Planner.Cluster) -> Bool {
-        !isAnyPeerFull
-            && cluster.configuration.members.allSatisfy { member in
-                !cluster.absent.contains(member.uid) || !member.isPromotable && !fleetWatch.isUp(member.nodeID)
-            }
+    /// A member that is absent from a running node may return without any change of the fleet or the configuration.
+    private func isAtRest(_ cluster: Planner.Cluster) -> Bool {
+        !cluster.configuration.members.contains { cluster.absent.contains($0.uid) && fleetWatch.isUp($0.nodeID) }
     }
 
     /// A leader's cluster as the planner needs it.
     func planned(_ server: HostedServer) -> Planner.Cluster {
-        var cluster = Planner.Cluster(
-            name: server.creation.clusterName, configuration: server.core.configuration, leader: server.uid)
-        if server.isCatalogue { cluster.configuration.intent?.voters = reconciler.planner.catalogueSize }
+        let members = server.core.configuration
+        var cluster = Planner.Cluster(name: server.creation.clusterName, configuration: members, leader: server.uid)
+        if server.isCatalogue { cluster.configuration.intent?.voters = reconciler.planner.catalogueSize(with: members) }
         cluster.absent = Set(server.core.peerOverview.filter { !$0.isUp }.map(\.uid))
-        cluster.stalled = server.tenure?.stalled(at: now) ?? []
-        cluster.unfit = server.tenure?.avoided(at: now) ?? []
-        for peer in peers where peer.isUp && cluster.configuration.isManaged {
-            let hasCode =
-                server.isCatalogue || peer.machines[server.creation.machine]?.contains(server.machineVersion) == true
-            if !hasCode || peer.isFull || peer.namesakes[cluster.name] != nil { cluster.unfit.insert(peer.name) }
+        cluster.declining = server.tenure?.declining(at: now) ?? []
+        cluster.stalled = server.tenure?.stalled(at: now) ?? [:]
+        cluster.avoided = server.tenure?.avoidedNodes(at: now) ?? [:]
+        guard members.isManaged || !cluster.absent.isEmpty else { return cluster }
+        let eligibility = eligibility(for: .healing, in: server)
+        for (id, peer) in peersByID where peer.isUp && !members.members.contains(where: { $0.nodeID == id }) {
+            cluster.verdicts[id] = eligibility.verdict(on: facts(about: id, named: peer.name, for: cluster.name))
         }
         return cluster
     }
 
-    /// The planner's decision, as far as the settings allow it.
+    /// The planner's decision, as far as the settings allow it. A stalled move is always cancelled.
     func decide(for cluster: Planner.Cluster) -> Planner.Decision {
         let decision = reconciler.planner.decide(for: cluster)
-        guard case .take = decision, !configuration.healsAutomatically, !cluster.name.isCatalogue else {
-            return decision
-        }
+        guard case .take = decision, !configuration.healsAutomatically, !cluster.name.isCatalogue,
+            cluster.configuration.move == nil
+        else { return decision }
         return .wait(reason: "node \(identity.name) has auto-heal off")
     }
 
+    // MARK: Reports
+
     /// How many voters a leader's cluster has and what it waits for, if it has too few; otherwise `nil`.
-    func shortage(of server: HostedServer) -> String? {
-        guard server.core.role == .leader, let wanted = server.core.configuration.intent?.voters else { return nil }
-        let members = server.core.configuration
-        let living = members.members.count { $0.isVoter && reconciler.planner[$0.nodeID]?.health != .dead }
-        guard min(living, members.seats) < wanted else { return nil }
+    package func shortage(of server: HostedServer) -> String? {
+        guard server.core.role == .leader, let voters = reconciler.planner.votersIfShort(server.core.configuration)
+        else {
+            return nil
+        }
         let reason =
             switch decide(for: planned(server)) {
-            case .wait(let reason): reason
-            case .take: "its next step waits for its turn"
-            case .rest: "a node is dead, and the cluster is pinned (flotilla member move)"
+            case .wait(let reason), .blocked(let reason): reason
+            case .take where server.cannotServe: "its leader \(server.creation.id) applies no entries"
+            case .take(.remove(let member), let reason): "\(member.id) is to be removed, because \(reason)"
+            case .take(.add(let node), _), .take(.move(_, let node), _):
+                "its copy to \(node) is queued on node \(identity.name)"
+            case .rest: "its members are being changed"
             }
-        return "\(min(living, members.seats)) of \(wanted) voters; \(reason)"
+        return "\(voters) of \(server.core.configuration.wantedVoters) voters; \(reason)"
+    }
+
+    /// Why a leader has lately cancelled a copy, or why no node accepts its next step.
+    func obstacleToHealing(of server: HostedServer) -> String? {
+        server.core.role == .leader ? server.tenure?.obstacle(at: now) : nil
     }
 
     // MARK: Members
 
-    private func take(_ step: Planner.Step, in server: HostedServer, because reason: String) {
-        do throws(FlotillaError) {
+    private func take(
+        _ step: Planner.Step, for cluster: Planner.Cluster, by server: HostedServer, because reason: String
+    ) {
+        let isTaken =
             switch step {
-            case .add(let node):
-                guard beginCopy(of: server) else { return }
-                _ = try addMember(on: node, role: .promotable(target: .zero), by: server) { _ in }
-            case .move(let member, let node):
-                guard beginCopy(of: server) else { return }
-                _ = try moveMember(member.uid, to: node, by: server)
+            case .add(let node): beginCopy(to: node, replacing: nil, for: cluster, by: server)
+            case .move(let member, let node): beginCopy(to: node, replacing: member, for: cluster, by: server)
+            // If the leader may not change the members now, the next visit tries again.
             case .remove(let member):
-                guard mayRemove(member, from: server) else { return }
-                let isRefused =
-                    server.tenure?.stalled(at: now).contains(member.uid) == true && fleetWatch.isUp(member.nodeID)
-                if isRefused { server.tenure?.avoid(member.id.node, at: now) }
-                _ = try change(.remove(member.uid), by: server)
+                mayRemove(member, from: server) && (try? change(.remove(member.uid), by: server)) != nil
             }
-            output.healing.append(.stepTaken(server.creation.clusterName, step, reason: reason))
+        guard isTaken else { return }
+        output.healing.append(.stepTaken(cluster.name, step, reason: reason))
+        guard case .remove(let member) = step, cluster.stalled[member.uid] != nil else { return }
+        server.tenure?.cancelCopy(to: member, isNodeUp: fleetWatch.isUp(member.nodeID), at: now)
+    }
+
+    /// - Returns: whether the new member was added.
+    private func beginCopy(
+        to node: NodeName, replacing old: Member?, for cluster: Planner.Cluster, by server: HostedServer
+    ) -> Bool {
+        // The planner's view is up to a second old, so the node may be down by now.
+        guard let disk = try? findNode(node).0, let verdict = cluster.verdicts[disk],
+            server.isCatalogue || reconciler.beginCopy(of: server.clusterID)
+        else { return false }
+        do throws(FlotillaError) {
+            if let old {
+                _ = try moveMember(old.uid, to: node, by: server, mayUseReserve: verdict != .fits)
+            } else {
+                _ = try addMember(
+                    on: node, role: .promotable(target: .zero), by: server, mayUseReserve: verdict != .fits
+                ) { _ in }
+            }
+            return true
         } catch {
-            // The view of the fleet is up to a second old. The next visit plans with a new one.
             reconciler.endCopy(of: server.clusterID)
+            server.tenure?.avoid(disk, reason: error.message, at: now)
+            if let peer = peersByID[disk] { logRefusal(of: server, on: peer, reason: error.message) }
+            return false
         }
-    }
-
-    private func beginCopy(of server: HostedServer) -> Bool {
-        server.isCatalogue || reconciler.beginCopy(of: server.clusterID)
-    }
-
-    /// Frees the turns of copies that have ended. Their clusters and the catalogue go on at once.
-    func checkCopies() {
-        if let catalogueServer { reconcile(catalogueServer) }
-        for cluster in reconciler.copying where servers[cluster].map(isCopying) != true {
-            reconciler.endCopy(of: cluster)
-            if let server = servers[cluster] { reconcile(server) }
-        }
-    }
-
-    private func isCopying(_ server: HostedServer) -> Bool {
-        server.core.role == .leader
-            && server.core.peerOverview.contains {
-                server.core.configuration.isNewcomer($0.uid) && $0.isUp && $0.match < server.core.configurationIndex
-            }
-    }
-
-    /// A copy may take hours. So a new member stalls only if it is unreachable or has no room, or if it has the log of a move
-    /// and applies nothing.
-    private func observeNewcomers(of server: HostedServer) {
-        let newcomers = server.core.peerOverview.filter { server.core.configuration.isNewcomer($0.uid) }.map { member in
-            let isHalted =
-                server.moveProgress.map { $0.move.new == member.uid && $0.isHalted && member.match >= $0.target }
-                ?? false
-            return (uid: member.uid, getsOn: member.isUp && server.peer(of: member.uid)?.isFull == false && !isHalted)
-        }
-        server.tenure?.observe(newcomers, at: now)
     }
 
     /// A client sets the size of a cluster, and says whether the fleet manages it.
@@ -191,9 +190,4 @@ extension Kernel {
         else { return }
         output.healing.append(.leaderBalanced(server.creation.clusterName, to: member.id.node))
     }
-}
-
-extension ClusterConfiguration {
-    /// Whether a member is still to get its vote, or to take the place of another.
-    func isNewcomer(_ uid: ServerUID) -> Bool { move?.new == uid || member(uid)?.isPromotable == true }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -10,7 +11,7 @@ extension Kernel {
         let leaderless = servers.filter { ($0.core.leader == nil || $0.isRemovalHandled) && !$0.isStopped }
         let asking = straySchedule.round(of: leaderless.map { ($0.uid, $0.isRemovalHandled) }, at: now)
         let strays = asking.compactMap { servers[$0] }.map {
-            Stray(cluster: $0.clusterID, server: $0.uid, term: $0.core.term)
+            Stray(cluster: $0.clusterID, server: $0.uid, term: $0.core.term, history: History(of: $0.core).id)
         }
         for page in strays.pages(of: Limits.clustersPerPage) {
             for peer in peers where peer.isUp { send(.strays(page), to: peer) }
@@ -21,24 +22,33 @@ extension Kernel {
     func receive(_ strays: [Stray], from peer: Peer) {
         var obsolete: [ServerUID] = []
         for stray in strays {
-            // A much earlier term is from before a shrink, and so from another history.
             guard let server = servers[stray.cluster], server.core.membershipRefusal == nil,
-                server.core.configuration.member(stray.server) == nil, stray.term <= server.core.term,
-                server.core.term.rawValue - stray.term.rawValue < RaftServer.termsSkipped / 2
+                server.core.configuration.member(stray.server) == nil
             else { continue }
-            // Two survivors that have each gone on alone have similar terms. Neither may remove the other's members.
-            if stray.term.rawValue < RaftServer.termsSkipped {
+            let authority = History(of: server.core).authority(over: stray)
+            if authority == .remove {
                 server.noteSender(stray.server, on: peer)
                 step(server, .peerState(stray.server, term: stray.term, leader: nil))
             }
-            if server.core.configuration.isManaged, shortage(of: server) == nil { obsolete.append(stray.server) }
+            if authority >= .release, !keepsRemovedData(of: server, on: peer) { obsolete.append(stray.server) }
         }
         if !obsolete.isEmpty { send(.obsolete(obsolete), to: peer) }
     }
 
+    /// The data of a removed member is kept while its cluster is short, unless it takes the capacity that a new member needs.
+    private func keepsRemovedData(of leader: HostedServer, on peer: Peer) -> Bool {
+        guard leader.core.configuration.isManaged, let id = peer.id else { return true }
+        if case .refused(.lacks) = eligibility(for: .healing, in: leader).verdict(
+            on: facts(about: id, named: peer.name))
+        {
+            return false
+        }
+        return reconciler.planner.votersIfShort(leader.core.configuration) != nil
+    }
+
     /// Deletes servers that managed clusters have removed. No operator knows of these, so nobody else would.
     func deleteObsolete(_ uids: [ServerUID]) {
-        guard isCurrent(ownRow) else { return }
+        guard !isCandidate(identity.id) else { return }
         for server in uids.filter(straySchedule.isOld).compactMap({ servers[$0] }) {
             let isOut = server.core.isRemoved || !server.core.hasBeenMember && server.core.leader == nil
             let isAllowed = configuration.healsAutomatically || server.isCatalogue

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -28,12 +29,14 @@ extension Kernel {
 
     private func candidates(toLead server: HostedServer) -> [Handover.Candidate] {
         server.core.peerOverview.filter { $0.isVoter && $0.isUp }.map { member in
-            Handover.Candidate(
-                uid: member.uid, match: member.match, willingness: willingness(of: member.uid, in: server),
-                isFull: server.peer(of: member.uid)?.isFull ?? false,
-                isPreferred: server.core.configuration.move?.new == member.uid,
-                isBehind: member.match < server.core.commitIndex,
-                isInstalling: server.storage.outgoing[member.uid]?.askedAt != nil)
+            var candidate = Handover.Candidate(uid: member.uid)
+            candidate.match = member.match
+            candidate.willingness = willingness(of: member.uid, in: server)
+            candidate.isFull = server.peer(of: member.uid)?.isFull ?? false
+            candidate.isPreferred = server.core.configuration.move?.new == member.uid
+            candidate.isBehind = member.match < server.core.commitIndex
+            candidate.isInstalling = server.storage.outgoing[member.uid]?.askedAt != nil
+            return candidate
         }
     }
 
@@ -53,10 +56,17 @@ extension Kernel {
 
     // MARK: Leaders that can't serve
 
+    func fitness(of server: HostedServer) -> Handover.Fitness {
+        Handover.Fitness(
+            appliesEntries: server.failure == nil && server.hasMachine, isFull: isFull,
+            hasSlowDisk: disk.slowSince != nil,
+            seesQuorum: server.core.seesMajority)
+    }
+
     /// Makes a server that can't serve campaign later than the others. If its machine has failed while it leads, it
     /// hands leadership over.
     func checkFitnessToLead(of server: HostedServer) {
-        let isReluctant = server.failure != nil || !server.hasMachine || isFull
+        let isReluctant = fitness(of: server).isReluctant
         if isReluctant != server.core.isReluctantToLead { step(server, .reluctantToLead(isReluctant)) }
         if server.failure != nil { handOver(server, because: .cannotServe) }
     }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -88,8 +89,10 @@ extension Kernel {
             let since = node.old.missedSince,
             let patience = configuration.rebuildAfter, now >= since + patience
         else { return false }
-        // Where members are missing, the nodes that miss them decide.
-        guard node.old.hasServers else { return names.isEmpty }
+        // Where members are missing, the nodes that miss them decide. Once they have, no unused disk may hold up the rebuild.
+        guard node.old.hasServers else {
+            return names.isEmpty || isUnused && nodesToRebuild.contains { $0.new === node.new }
+        }
         return names.count == 1 && node.old.allSharedServers.allSatisfy { isMissedByOthers(node, of: $0) }
     }
 
@@ -106,10 +109,6 @@ extension Kernel {
         guard !hasMemberCatchingUp(in: server), server.core.membershipRefusal == nil,
             let old = server.core.configuration.members.first(where: { $0.nodeID == node.old.id })
         else { return }
-        // The node would refuse the new member, and the old one would have lost its vote for nothing.
-        guard server.isCatalogue || node.new.machines[server.creation.machine] != nil else {
-            return logRefusal(of: server, on: node.new, reason: "it has no machine named \(server.creation.machine)")
-        }
         guard let new = replaceMember(old, of: server, on: node.new) else { return }
         invite(new, of: server, on: node.new)
     }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -51,15 +52,20 @@ extension Kernel {
 
     /// - Parameter amend: changes the intent. By default the cluster is pinned, since somebody has chosen a node.
     func addMember(
-        on node: NodeName, role: MemberRole, by leader: HostedServer,
+        on node: NodeName, role: MemberRole, by leader: HostedServer, mayUseReserve: Bool = true,
         amend: (inout ClusterConfiguration) -> Void = { $0.pin() }
     ) throws(FlotillaError) -> (server: ServerUID, index: LogIndex) {
         try checkPermission(leader)
-        let (nodeID, address) = try findNode(node)
-        try checkCode(of: node, peersByID[nodeID], for: leader)
+        let (nodeID, address) = try findConnectedNode(node)
         let id = ServerID(cluster: leader.creation.clusterName, node: node)
         let known = leader.core.configuration.members.first { $0.id == id && $0.nodeID == nodeID }
-        if known == nil, let refusal = refusalOfMember(of: leader, on: nodeID, named: node) { throw refusal }
+        if let obstacle = eligibility(for: .addition, in: leader).verdict(on: facts(about: nodeID, named: node))
+            .obstacle
+        {
+            // An existing member only gets another role, for which it must be able to apply the log.
+            if case .oldMachine = obstacle { throw obstacle.error(on: node) }
+            if known == nil { throw obstacle.error(on: node) }
+        }
         guard role != .voter || nodeID == identity.id || peersByID[nodeID]?.isUp == true else {
             throw FlotillaError(.unreachable, "node \(node) is not connected, so no voter is added there")
         }
@@ -77,29 +83,10 @@ extension Kernel {
         let member = Member(
             id: id, uid: known?.uid ?? .random(using: &random), nodeID: nodeID, address: address, role: first)
         let index = try change(.add(member), by: leader, amend: amend)
+        if known == nil { leader.tenure?.beginCopy(to: member.uid, mayUseReserve: mayUseReserve, at: now) }
         // The request must reach the node before the first entries do.
         if known == nil, let peer = peersByID[nodeID], peer.isUp { invite(member.uid, of: leader, on: peer) }
         return (member.uid, index)
-    }
-
-    /// Why a node may get no new member of a leader's cluster; `nil` if it may.
-    func refusalOfMember(of leader: HostedServer, on node: NodeID, named name: NodeName) -> FlotillaError? {
-        refusalOfMembers(on: node, named: name)
-            ?? refusal(ofLevel: leader.core.configuration.formatLevel, on: node, named: name)
-            ?? refusalOfState(of: leader, on: node, named: name)
-    }
-
-    /// Throws if a node's code can't run the version of the machine that a cluster runs. A member there would halt at once.
-    func checkCode(of node: NodeName, _ peer: Peer?, for leader: HostedServer) throws(FlotillaError) {
-        let machine = leader.creation.machine
-        guard let peer, peer.isUp, let highest = peer.machines[machine]?.upperBound, highest < leader.machineVersion
-        else { return }
-        throw FlotillaError(
-            .clusterChangeNotPermitted,
-            """
-            \(leader.creation.clusterName) runs version \(leader.machineVersion) of the state machine \(machine), and \
-            node \(node) has only version \(highest): upgrade that node first
-            """)
     }
 
     /// Removes a member. Only the leader's node can do that. A leader that is removed hands over its leadership once
@@ -332,7 +319,12 @@ extension Kernel {
         if server.creation.initial.member(uid) != nil { return startRequest(for: server.creation) }
         let isLeader = server.core.role == .leader
         guard isLeader || server.core.leader == nil else { return nil }
-        return startRequest(
-            for: server.creation, joining: .init(member: member, term: isLeader ? server.core.term : .zero))
+        var joining = PeerMessage.StartServer.Joining(member: member, term: isLeader ? server.core.term : .zero)
+        joining.history = History(of: server.core).id
+        if !member.isVoter {
+            joining.size = size(of: server)
+            joining.mayUseReserve = server.tenure?.mayUseReserve(uid) ?? true
+        }
+        return startRequest(for: server.creation, joining: joining)
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -11,8 +12,8 @@ struct MoveProgress {
     let target: LogIndex
     /// When the new member has last said that it has, and applies entries.
     var workedAt: Instant?
-    /// Whether it has last said that it applies nothing.
-    var isHalted = false
+    /// How far it has last said that it is; `nil` if it applies nothing.
+    var applied: LogIndex? = .zero
 }
 
 /// Moves of members to other nodes. The configuration says which member replaces which, so any leader finishes a move, one
@@ -28,7 +29,7 @@ extension Kernel {
 
     /// Begins a move: adds a member on a node, which is to take the place of another. The member's own node cancels its move.
     package func moveMember(
-        _ uid: ServerUID, to node: NodeName, by leader: HostedServer
+        _ uid: ServerUID, to node: NodeName, by leader: HostedServer, mayUseReserve: Bool = true
     ) throws(FlotillaError) -> (server: ServerUID, index: LogIndex) {
         try checkPermission(leader)
         let (name, members) = (leader.creation.clusterName, leader.core.configuration)
@@ -48,15 +49,15 @@ extension Kernel {
         if let other = members.move.flatMap({ members.member($0.old) }) {
             throw FlotillaError(.clusterChangeNotPermitted, "\(other.id) is being moved; try again")
         }
-        let (nodeID, address) = try findNode(node)
+        let (nodeID, address) = try findConnectedNode(node)
         guard let peer = peersByID[nodeID], peer.isUp else {
             throw FlotillaError(.unreachable, "node \(node) is not connected, so no member is moved there")
         }
-        if let refusal = refusalOfMember(of: leader, on: nodeID, named: node) { throw refusal }
-        try checkCode(of: node, peer, for: leader)
+        try eligibility(for: .request, in: leader).check(facts(about: nodeID, named: node, for: name))
         let new = Member(
             id: id, uid: .random(using: &random), nodeID: nodeID, address: address, role: old.roleOfSuccessor)
         let index = try change(.move(uid, to: new), by: leader)
+        leader.tenure?.beginCopy(to: new.uid, mayUseReserve: mayUseReserve, at: now)
         invite(new.uid, of: leader, on: peer)
         return (new.uid, index)
     }
@@ -76,13 +77,18 @@ extension Kernel {
             voter.role = .voter
             // An error means that the leader may not change the members at the moment.
             if server.core.hasReachedTarget(new) { _ = try? change(.add(voter), by: server) }
-        } else if old.uid == server.uid, handOver(server, because: .moving) {
+        } else if old.uid == server.uid, handOverForMove(server) {
             // A leader that removes itself refuses commands until that is committed, and can't choose its successor.
             return
         } else if mayRemove(old, from: server, for: new.uid), (try? change(.remove(old.uid), by: server)) != nil {
             // After a refused removal the move stays open, and nothing is reported.
             output.events.append(.memberMoved(old.id, to: new.id.node))
         }
+    }
+
+    private func handOverForMove(_ server: HostedServer) -> Bool {
+        let declining = server.tenure?.declining(at: now) ?? []
+        return handOver(server, because: .moving) { $0.filter { !declining.contains($0.uid) } }
     }
 
     /// Ends a move early by removing one of its two members, as soon as the cluster can do without that.
@@ -119,7 +125,7 @@ extension Kernel {
         let isApplying = !server.cannotServe && server.nextReplacementRequest == nil
         let report = PeerMessage.ProgressReport(
             address: ConsensusAddress(cluster: address.cluster, sender: address.target, target: address.sender),
-            applied: isApplying ? server.applied : nil, canLead: !isFull && disk.slowSince == nil)
+            applied: isApplying ? server.applied : nil, canLead: fitness(of: server).canLead)
         send(.progressReport(report), to: peer)
     }
 
@@ -129,9 +135,11 @@ extension Kernel {
         }
         if let progress = server.moveProgress, progress.move.new == member.uid {
             server.moveProgress?.workedAt = report.applied ?? .zero >= progress.target ? now : nil
-            server.moveProgress?.isHalted = report.applied == nil
+            server.moveProgress?.applied = report.applied
         }
-        guard report.applied != nil, report.canLead, server.core.membershipRefusal == nil,
+        let canLead = report.applied != nil && report.canLead
+        server.tenure?.note(member.uid, canLead: canLead, at: now)
+        guard canLead, server.core.membershipRefusal == nil,
             server.core.peerOverview.contains(where: { $0.uid == member.uid && $0.state == .pipeline })
         else { return }
         handOverIfUnwilling(server, to: member)

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaWire
 
 /// Who holds the name of a cluster. A node that wants to know asks all others for their servers. One that does not answer
@@ -122,22 +123,33 @@ extension Kernel {
     ) {
         var search = ClusterSearch(holder: holders.first, hasOlderNodes: peers.contains { $0.isUp && !$0.hasRoster })
         if holders.isEmpty, size > 0 {
-            // A cluster with a member on a node without the fleet's format level could not record its size.
-            let active = roster.nodes.filter {
-                $0.mark == .active && isCurrent($0) && (!isFounded || $0.level >= .healing || !silent.contains($0))
-            }
-            let up = Set(active.filter { !silent.contains($0) }.map(\.name))
-            let zones = active.sorted { !silent.contains($0) && silent.contains($1) }.map { ($0.name, $0.zone ?? "") }
-            var placement = Placement(
-                on: active.map(\.name), down: Set(active.map(\.name)).subtracting(up),
-                zones: Dictionary(zones) { first, _ in first })
-            search.proposal = placement.place(name, size: size)
-            search.upCount = search.proposal.count(where: up.contains)
+            (search.proposal, search.upCount) = proposeNodes(for: name, size: size, silent: silent)
             let doubt = isFounded ? nil : obstacle(toChosen: name, size: search.proposal.count, silent: silent)
-            search.obstacle = search.proposal.isEmpty ? "all nodes are leaving" : doubt ?? ""
+            search.obstacle = search.proposal.isEmpty ? "all nodes are leaving" : obstacleToFounding ?? doubt ?? ""
         }
         guard holders.isEmpty, isFounded else { return endSearch(search, ticket) }
         askCatalogue(about: name, for: .search(search, ticket), patience: configuration.suspicionCeiling)
+    }
+
+    /// Chooses the nodes of a new cluster. Nodes that are down or have no capacity are the last choice, and get their
+    /// members later.
+    private func proposeNodes(for name: ClusterName, size: Int, silent: [Roster.Node]) -> ([NodeName], upCount: Int) {
+        var (up, tight, zones): (Set<NodeName>, Set<NodeName>, [NodeName: String]) = ([], [], [:])
+        for row in roster.nodes {
+            let isSilent = silent.contains(row)
+            // A start waits for the format level of a node that is up. Without that level it could not record its size.
+            let eligibility = Eligibility(
+                for: .request, level: isFounded && isSilent ? .healing : .original, size: .zero)
+            let verdict = eligibility.verdict(on: facts(about: row.id, named: row.name))
+            guard verdict.obstacle == nil || verdict.obstacle == .lacks(.memory) else { continue }
+            if !up.contains(row.name) { zones[row.name] = row.zone ?? "" }
+            if !isSilent, verdict.obstacle == nil { up.insert(row.name) }
+            if verdict != .fits { tight.insert(row.name) }
+        }
+        var placement = Placement(
+            on: Array(zones.keys), down: Set(zones.keys).subtracting(up), tight: tight, zones: zones)
+        let nodes = placement.place(name, size: size)
+        return (nodes, nodes.count(where: up.contains))
     }
 
     func endSearch(_ search: ClusterSearch, _ ticket: RequestTicket) {

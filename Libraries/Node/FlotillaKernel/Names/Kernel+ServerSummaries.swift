@@ -59,6 +59,7 @@ extension Kernel {
         summary.isRestored = server.isRestored
         summary.intent = configuration.intent
         summary.shortage = shortage(of: server) ?? ""
+        summary.obstacle = obstacleToHealing(of: server) ?? ""
         return summary
     }
 

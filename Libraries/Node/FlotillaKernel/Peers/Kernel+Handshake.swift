@@ -15,9 +15,9 @@ extension Kernel {
         return peer
     }
 
-    /// The current one of several nodes that have had a name, one after the other: the connected one, or the last that
-    /// was heard since this node's start. `nil` if none was.
-    func currentNode(of namesakes: [Peer]) -> Peer? {
+    /// Of several nodes that have had a name, one after the other: the connected node, or the last node that was heard
+    /// since this node's start. `nil` if none was.
+    func lastHeard(of namesakes: [Peer]) -> Peer? {
         namesakes.first { $0.link != nil } ?? namesakes.last { $0.counters.framesReceived > 0 }
     }
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -57,13 +58,8 @@ extension Kernel {
         repeat {
             let page = rest.prefix(Limits.clustersPerPage)
             rest = rest.dropFirst(page.count)
-            let clusters = page.map { server in
-                PeerMessage.Leaderships.Cluster(
-                    cluster: server.creation.clusterID, server: server.uid, term: server.core.term,
-                    leader: server.core.leader)
-            }
             let message = PeerMessage.Leaderships(
-                wantsAnswer: wantsAnswer && rest.isEmpty, isLast: rest.isEmpty, clusters: clusters)
+                wantsAnswer: wantsAnswer && rest.isEmpty, isLast: rest.isEmpty, clusters: page.map(\.belief))
             send(.leaderships(message), to: peer)
         } while !rest.isEmpty
     }
@@ -95,6 +91,7 @@ extension Kernel {
     /// Whether a member has joined another one that has gone on alone, as a server here has. That server does not know it,
     /// and would tell it that it was removed.
     private func hasOtherHistory(_ belief: PeerMessage.Leaderships.Cluster, than server: HostedServer) -> Bool {
+        if belief.history != nil, History(of: server.core).isRival(belief) { return true }
         // Members that were left behind must be told. Nodes of the first release understand nothing else.
         guard !server.leftBehind.isEmpty, !server.leftBehind.contains(where: { $0.uid == belief.server }) else {
             return false
@@ -141,5 +138,15 @@ extension Kernel {
             invite(member.uid, of: server, on: peer)
         }
         exclude(server, on: peer)
+    }
+}
+
+extension HostedServer {
+    /// The server's line in a list of leaderships.
+    var belief: PeerMessage.Leaderships.Cluster {
+        var line = PeerMessage.Leaderships.Cluster(
+            cluster: clusterID, server: uid, term: core.term, leader: core.leader)
+        line.history = History(of: core).id
+        return line
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -71,7 +72,8 @@ extension Kernel {
         guard failed else { return }
         peer.dialFailures += 1
         let shortest = configuration.redialDelay.lowerBound.wholeNanoseconds
-        let longest = configuration.redialDelay.upperBound.wholeNanoseconds
+        // An empty node waits only briefly for its fleet, so each address is tried once per interval.
+        let longest = configuration.redialDelay.upperBound.wholeNanoseconds / UInt64(peer.addressesToDial.count)
         let ceiling = min(longest, shortest << UInt64(min(peer.dialFailures, 16)))
         peer.nextDial = Instant(
             nanoseconds: now.nanoseconds + UInt64.random(in: shortest...max(shortest, ceiling), using: &random))
@@ -96,9 +98,7 @@ extension Kernel {
         for peer in peers where !peer.isDialling && peer.nextDial <= now && needsDial(peer) {
             dialNumber += 1
             peer.dial = dialNumber
-            // A connected node must be reached at the address that it advertises: other nodes know no other.
-            let others = peer.link == nil ? [peer.seedAddress, peer.reportedAddress] : []
-            let places = [peer.address] + others.compactMap { $0 }
+            let places = peer.addressesToDial
             let address = places[peer.dialFailures % places.count]
             output.dials.append(Dial(number: dialNumber, name: peer.name, address: address))
         }

@@ -64,6 +64,10 @@ final class Peer {
     /// Addresses from the configuration and from other nodes, if they differ from `address`. They are tried in turn.
     var seedAddress: NodeAddress?
     var reportedAddress: NodeAddress?
+    /// A connected node must be reached at the address that it advertises, because other nodes know no other address.
+    var addressesToDial: [NodeAddress] {
+        [address] + (link == nil ? [seedAddress, reportedAddress].compactMap { $0 } : [])
+    }
 
     // MARK: What the node has said of itself
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -32,11 +33,7 @@ extension Kernel {
     }
 
     private func obstacle(toStore store: ClusterName?) -> String? {
-        guard let store else {
-            // A fleet may be about to dial this node. A store's own program finds that out.
-            let isEarly = isBlank && now < startedAt + configuration.redialDelay.upperBound * 2
-            return isEarly ? "it has just started, without data and without peers" : nil
-        }
+        guard let store else { return founding.obstacle(with: roster, at: now) }
         guard let server = servers[store] ?? stopped[store] else { return "this node has no member yet" }
         // Nothing more can be expected of a removed member.
         return server.core.isRemoved ? nil : trouble(of: server)
@@ -79,7 +76,7 @@ extension Kernel {
             peers.contains { $0.isUp && !$0.heals && $0.emptyNodes.contains(identity.name) }
             || !isFounded && !ownRow.isUsed
                 && roster.nodes.contains { $0.name == identity.name && $0.isUsed && $0.mark.mayHaveServers }
-        guard isCurrent(ownRow), !isAfterOtherDisk else {
+        guard !isCandidate(identity.id), !isAfterOtherDisk else {
             return
                 """
                 the fleet expects another data directory for this node. Mount that directory, or run: flotilla node \
@@ -87,8 +84,11 @@ extension Kernel {
                 """
         }
         if ownRow.level < fleetLevel { return "it is switching to format level \(fleetLevel)" }
-        let expected = Set(configuredPeers).filter {
-            !wasMet($0) || roster.currentDisk(of: $0)?.mark.mayHaveServers == true
+        // The settings may still name hosts that were replaced under new names.
+        let deaths = isFounded ? fleetWatch.deaths(at: now) : FleetWatch.Deaths()
+        let expected = Set(configuredPeers).filter { name in
+            !wasMet(name)
+                || roster.currentDisk(of: name).map { $0.mark.mayHaveServers && !deaths.isDead($0.id) } == true
         }
         let silent = expected.filter { !isUp($0) }.sorted().map(\.description)
         guard counters.serversRecovered == 0, 2 * silent.count > expected.count else { return nil }
@@ -127,19 +127,19 @@ extension Kernel {
                 knownLeader(of: server) != nil || server.core.seesMajority
             else { return nil }
             let member = server.core.configuration.members.first { $0.id.node == name }
-            guard member != nil || mayGrow(server, onto: node, named: name) else { return nil }
+            guard member != nil || mayGrow(server, onto: node) else { return nil }
             return Duty(cluster: server.creation.clusterName, member: member?.uid)
         }
         return Array(duties.prefix(Duty.limit))
     }
 
-    private func mayGrow(_ server: HostedServer, onto node: NodeID, named name: NodeName) -> Bool {
+    private func mayGrow(_ server: HostedServer, onto node: NodeID) -> Bool {
         let members = server.core.configuration
-        guard server.core.role == .leader, reconciler.planner[node]?.takesMembers == true,
+        guard server.core.role == .leader,
             server.isCatalogue || members.isManaged && members.intendedVoters < members.wantedVoters
         else { return false }
         let cluster = planned(server)
-        if case .take(.add, _) = decide(for: cluster) { return !cluster.unfit.contains(name) }
-        return false
+        guard case .take(.add, _) = decide(for: cluster), let verdict = cluster.verdicts[node] else { return false }
+        return verdict.obstacle == nil && cluster.avoided[node] == nil
     }
 }

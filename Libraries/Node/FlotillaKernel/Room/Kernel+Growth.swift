@@ -60,22 +60,6 @@ extension Kernel {
     /// The ledger of a node without a limit may be a second behind.
     func stateBytes(of server: HostedServer) -> Int { server.machine.estimatedMemoryBytes ?? room.states[server.slot] }
 
-    /// Why a node has no memory for a new member of a leader's cluster. New members may use half of the reserve, so that a
-    /// full fleet can replace a node.
-    func refusalOfState(of leader: HostedServer, on node: NodeID, named name: NodeName) -> FlotillaError? {
-        guard let space = reportedRoom(of: node)?.memory,
-            stateBytes(of: leader) > space.freeBytes / 2 + space.bytesWithReserve / 2,
-            !leader.isCatalogue, !leader.core.configuration.members.contains(where: { $0.nodeID == node })
-        else { return nil }
-        return FlotillaError(.refused, "\(leader.creation.clusterName) does not fit into memory-max-bytes of \(name)")
-    }
-
-    /// Why this node takes no further server, however small.
-    var refusalOfNewServer: FlotillaError? {
-        guard let plan = room.capacity.plan, room.states.bytes > plan.statesWithReserve else { return nil }
-        return FlotillaError(.refused, "\(Self.noMemory) on \(identity.name), so it takes no new member")
-    }
-
     /// Has a leader's machine drop history where growth would otherwise be refused.
     func dropHistoryIfUnwanted(of server: HostedServer, effects: inout Effects) {
         guard room.gate.isHistoryUnwanted, case let bytes = server.machine.historyBytes, bytes > 0 else { return }

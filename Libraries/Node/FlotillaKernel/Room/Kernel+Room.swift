@@ -20,7 +20,8 @@ extension Kernel {
         for peer in peers where peer.isUp { room.gate.note(peer.room) }
     }
 
-    private func updateOwnRoom() {
+    func updateOwnRoom() {
+        updateReservations()
         let wasTight = room.capacity.isDiskTight
         if wasTight, isRewritingLargeState { room.capacity.expectDiskSpace() }
         if room.capacity.isShortOfMemory, isWritingLargeSnapshot { room.capacity.expectMemory() }

@@ -1,3 +1,4 @@
+import FlotillaFleet
 import FlotillaStorage
 
 /// The parts that keep a node within its memory and its disk.
@@ -6,11 +7,13 @@ struct NodeRoom {
     var capacity: Capacity
     var states = StateLedger()
     var halted = MemoryWaiters()
+    var reservations: Reservations
     /// `nil` without a memory limit.
     let restores: RestoreRoom?
 
     init(_ configuration: KernelConfiguration) {
         capacity = Capacity(configuration)
+        reservations = Reservations(patience: configuration.stableAfter)
         restores = capacity.plan.map { RestoreRoom(smallBytes: $0.smallState) }
     }
 }

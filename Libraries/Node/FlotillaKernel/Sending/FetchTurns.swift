@@ -14,6 +14,8 @@ struct FetchTurns {
     var hasWaiting: Bool { !waiting.isEmpty }
     var waitingFlows: [Int] { waiting.all }
 
+    func isWaiting(_ flow: Int) -> Bool { waiting.contains(flow) }
+
     mutating func wait(_ flow: Int) { waiting.wake(flow) }
 
     /// The server that may read next; `nil` if none waits, or there is no room.

@@ -21,6 +21,8 @@ extension Kernel {
     ) {
         let server = servers[name] ?? stopped[name]
         do throws(FlotillaError) {
+            // The member may be on the disk that is not mounted.
+            if action == .delete, servers(named: name).isEmpty { try checkOwnDisk() }
             switch (action, uid) {
             case (.shrink, _): _ = try shrink(name)
             case (_, nil): try deleteServer(of: name)

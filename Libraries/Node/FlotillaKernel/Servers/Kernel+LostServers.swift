@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -47,6 +48,7 @@ extension Kernel {
                 Tombstone(
                     uid: uid, clusterID: cluster, index: end?.index ?? .zero, term: end?.term ?? Tombstone.serverOnly))
         }
+        if let end { rememberHistory(of: end) }
         releaseLogFiles()
     }
 
@@ -108,8 +110,11 @@ extension Kernel {
             return nil
         }
         guard let nodeID = peer.id else { return nil }
-        if let refusal = refusalOfMember(of: server, on: nodeID, named: peer.name) {
-            logRefusal(of: server, on: peer, reason: refusal.message)
+        // If the node refused the new member, the old member would have lost its vote for nothing.
+        let eligibility = nodeID == old.nodeID ? Eligibility(for: .addition) : eligibility(for: .healing, in: server)
+        let node = facts(about: nodeID, named: peer.name, for: server.creation.clusterName)
+        if let obstacle = eligibility.verdict(on: node).obstacle {
+            logRefusal(of: server, on: peer, reason: obstacle.reason(on: peer.name))
             return nil
         }
         guard mayRemove(old, from: server) else { return nil }

@@ -64,6 +64,7 @@ extension Kernel {
             Tombstone(
                 uid: server.uid, clusterID: server.creation.clusterID, index: end?.index ?? .zero,
                 term: end?.term ?? (isGivenUp ? .zero : Tombstone.serverOnly)))
+        if let end { rememberHistory(of: end) }
         output.events.append(.serverDeleted(server.creation.id, server.creation.clusterID))
         releaseLogFiles()
     }

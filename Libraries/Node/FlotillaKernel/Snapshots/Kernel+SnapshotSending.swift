@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
@@ -77,7 +78,8 @@ extension Kernel {
         if request.snapshot.index == .zero, server.storage.outgoing[request.address.sender] != nil {
             server.storage.outgoing[request.address.sender]?.askedAt = nil
             server.storage.outgoing[request.address.sender]?.chunks = ChunkStream()
-            return
+            let reason = Eligibility.Obstacle.lacks(.disk).reason(on: peer.name)
+            return copyWasRefused(to: request.address.sender, of: server, reason: reason)
         }
         guard let file = server.storage.snapshot(request.snapshot), !server.storage.damagedSnapshots.contains(file)
         else { return send(.snapshotPart(SnapshotPart(.gone, answering: request)), to: peer) }

@@ -23,6 +23,7 @@ extension Kernel {
         dialMissingPeers()
         checkMeetNodeWaiters()
         checkExcludedServers()
+        checkFoundingWaiters()
         checkStarts()
         checkWaitingRequests()
         checkDeletions()

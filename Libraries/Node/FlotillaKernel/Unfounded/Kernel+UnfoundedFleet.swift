@@ -22,6 +22,18 @@ extension Kernel {
             """
     }
 
+    /// The node that a name means in a fleet without generations of disks; `nil` if no such node was met.
+    func guessPeer(named name: NodeName) throws(FlotillaError) -> Peer? {
+        let known = peers.filter { $0.name == name && $0.id != nil && ($0.isUp || mark(of: $0.id) != .replaced) }
+        guard known.count > 1 else { return known.first }
+        if let peer = lastHeard(of: known) { return peer }
+        // Any choice could be a node that no longer exists, and its member would never start.
+        throw FlotillaError(
+            .unreachable,
+            "node \(identity.name) knows \(known.count) nodes that were named \(name) one after the other, and is "
+                + "connected to none of them")
+    }
+
     /// Notes the nodes whose name another one has that has never had a server. Only that is a node which came back empty: a
     /// used namesake may be of another fleet.
     func noteEmptySuccessors() {

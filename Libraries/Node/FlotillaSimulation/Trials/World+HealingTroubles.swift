@@ -186,7 +186,7 @@ extension World {
         case .censusFailed: report.count("censuses that fail")
         case .stepTaken: report.count("automatic changes of members")
         case .leaderBalanced: report.count("leaders balanced")
-        case .leaderUnwilling, .fleetAdopted, .censusFinished, .ready: break
+        case .leaderUnwilling, .fleetAdopted, .fleetClaimed, .censusFinished, .ready: break
         }
     }
 }

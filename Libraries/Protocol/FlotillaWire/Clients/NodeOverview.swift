@@ -85,6 +85,8 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
     public var zone: String
     /// The release that the node runs; `nil` from a node of an older one.
     public var release: Release?
+    /// Its free memory and disk space, from release 0.5 on.
+    package var room = Room()
 
     public init(
         node: Hello.Node, values: [NamedValue], peers: [Peer], servers: [Server], histograms: [NamedHistogram] = [],
@@ -135,6 +137,9 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         buffer.writeBool(true)
         buffer.writeText(zone)
         release.encode(into: &buffer)
+        guard room != Room() else { return }
+        buffer.write(.room)
+        room.encode(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -168,6 +173,7 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         guard reader.hasAddedFields() else { return }
         zone = try reader.string()
         release = try Release(from: &reader)
+        if reader.take(.room) { room = try Room(from: &reader) }
     }
 }
 

@@ -83,10 +83,26 @@ extension Roster {
     package var fleets: Set<FleetID> { Set(nodes.compactMap(\.facts.fleet)) }
 
     /// The disk that counts for a node's name. Any other disk of that name is only a candidate.
-    package func currentDisk(of name: NodeName) -> Node? {
+    package func currentDisk(of name: NodeName) -> Node? { Self.currentDisk(among: nodes.filter { $0.name == name }) }
+
+    /// The disks that are not current. A fleet that is not founded has no generations of disks, and so no candidates.
+    package var candidates: Set<NodeID> {
+        guard !fleets.isEmpty else { return [] }
+        let current = Dictionary(grouping: nodes, by: \.name).values.compactMap { Self.currentDisk(among: $0)?.id }
+        return Set(nodes.map(\.id)).subtracting(current)
+    }
+
+    /// The disks that a request about a name means: the current disk. In a fleet that is not founded, the request means the
+    /// disk that is connected, or otherwise all disks that have not been written off.
+    package func disks(named name: NodeName, connected: NodeID?) -> [Node] {
+        guard fleets.isEmpty else { return currentDisk(of: name).map { [$0] } ?? [] }
+        return nodes.filter { $0.name == name && $0.mark <= .empty && $0.id == connected ?? $0.id }
+    }
+
+    private static func currentDisk(among namesakes: [Node]) -> Node? {
         func rank(_ row: Node) -> (Int, UInt64, NodeID) {
             (row.mark.mayHaveServers ? 1 : 0, row.facts.generation, row.id)
         }
-        return nodes.lazy.filter { $0.mark <= .empty && $0.name == name }.max { rank($0) < rank($1) }
+        return namesakes.lazy.filter { $0.mark <= .empty }.max { rank($0) < rank($1) }
     }
 }

@@ -113,7 +113,7 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
         buffer.writeList(servers) { $1.encode(into: &$0) }
         buffer.writeBool(more)
         buffer.writeBool(isDeleted)
-        guard servers.contains(where: { $0.intent != nil || $0.isRestored }) else { return }
+        guard servers.contains(where: { $0.intent != nil || $0.isRestored || !$0.obstacle.isEmpty }) else { return }
         buffer.writeBool(true)
         for server in servers {
             buffer.writeBool(server.intent != nil)
@@ -121,6 +121,9 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
             buffer.writeText(server.shortage, limit: Limits.errorMessageBytes)
             buffer.writeBool(server.isRestored)
         }
+        guard servers.contains(where: { !$0.obstacle.isEmpty }) else { return }
+        buffer.write(.obstacles)
+        for server in servers { buffer.writeText(server.obstacle, limit: Limits.errorMessageBytes) }
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -130,6 +133,10 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
             servers[position].intent = try reader.bool() ? try Intent(from: &reader) : nil
             servers[position].shortage = try reader.string(limit: Limits.errorMessageBytes)
             servers[position].isRestored = try reader.bool()
+        }
+        guard reader.take(.obstacles) else { return }
+        for position in servers.indices {
+            servers[position].obstacle = try reader.string(limit: Limits.errorMessageBytes)
         }
     }
 }

@@ -1,31 +1,35 @@
 /// Chooses nodes for the members of clusters.
 ///
-/// Nodes that are up come first, then zones in which the cluster has the fewest members, then the nodes with the fewest
-/// members. Where those are not counted, a hash of the cluster's name decides instead. So all who place one cluster at the
-/// same time choose the same nodes, and different clusters are spread over the fleet.
+/// Nodes that are up come first, then zones in which the cluster has the fewest members, then nodes that need no reserve,
+/// then the nodes with the fewest members. Where members are not counted, a hash of the cluster's name decides instead. So
+/// all who place one cluster at the same time choose the same nodes, and different clusters are spread over the fleet.
 package struct Placement: Sendable {
     /// The nodes that may get members, in order of their names.
     package let nodes: [NodeName]
     /// How many members each node has, with those that were placed there; `nil` if they are not counted.
     package private(set) var counts: [NodeName: Int]?
     private let down: Set<NodeName>
+    private let tight: Set<NodeName>
     private let zones: [NodeName: String]
 
     /// - Parameters:
     ///   - down: those of the nodes that are not up.
+    ///   - tight: those that would use their reserve of memory or disk space.
     ///   - zones: the zones of these nodes and of others that have members.
     package init(
-        on nodes: [NodeName], down: Set<NodeName> = [], zones: [NodeName: String], counts: [NodeName: Int]? = nil
+        on nodes: [NodeName], down: Set<NodeName> = [], tight: Set<NodeName> = [], zones: [NodeName: String],
+        counts: [NodeName: Int]? = nil
     ) {
         self.nodes = Set(nodes).sorted()
         self.down = down
+        self.tight = tight
         self.zones = zones
         self.counts = counts
     }
 
     /// The same placement, in which some nodes get no members.
     package func without(_ others: [NodeName]) -> Placement {
-        Placement(on: nodes.filter { !others.contains($0) }, down: down, zones: zones, counts: counts)
+        Placement(on: nodes.filter { !others.contains($0) }, down: down, tight: tight, zones: zones, counts: counts)
     }
 
     /// How many of these nodes are in the zone of another one.
@@ -59,19 +63,13 @@ package struct Placement: Sendable {
         let staying = (apart ?? others).filter { $0 != old }
         let ranks = nodes.filter { !others.contains($0) }.map { node in
             (
-                down.contains(node) ? 1 : 0, neighbours(of: node, among: staying),
+                down.contains(node) ? 1 : 0, neighbours(of: node, among: staying), tight.contains(node) ? 1 : 0,
                 counts.map { UInt64(clamping: $0[node] ?? 0) } ?? Self.rank(of: node, for: cluster), node
             )
         }
-        guard let best = ranks.min(by: <)?.3 else { return nil }
+        guard let best = ranks.min(by: <)?.4 else { return nil }
         counts?[best, default: 0] += 1
         return best
-    }
-
-    /// Notes that a member goes from one node to another.
-    package mutating func move(from: NodeName, to: NodeName) {
-        counts?[from, default: 0] -= 1
-        counts?[to, default: 0] += 1
     }
 
     /// Orders the nodes for one cluster. The lowest is the first to get a member, and should lead.

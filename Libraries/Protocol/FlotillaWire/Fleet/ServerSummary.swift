@@ -46,6 +46,8 @@ public struct ServerSummary: Equatable, Sendable {
     public var intent: Intent?
     /// On a leader whose cluster lacks voters: how many it has, and what it waits for. Otherwise empty.
     public var shortage = ""
+    /// On a leader: why it has lately cancelled a copy, or why no node accepts its next step. Otherwise empty.
+    package var obstacle = ""
     /// Whether its cluster was made from an archive.
     package var isRestored = false
 

@@ -91,10 +91,12 @@ public struct Hello: Equatable, Sendable {
     package static let healingFeature: UInt64 = 8
     /// The feature of clients that know the error `noRoom`. Others get `busy` in its place.
     package static let noRoomFeature: UInt64 = 16
+    /// The feature of nodes that let a founded fleet claim an empty node by dialling it.
+    package static let claimsFeature: UInt64 = 32
     /// What a client of this release announces.
     package static let clientFeatures = separateQueriesFeature | noRoomFeature
     /// What a node of this release announces.
-    package static let nodeFeatures = fleetFeature | earlyChunksFeature | healingFeature
+    package static let nodeFeatures = fleetFeature | earlyChunksFeature | healingFeature | claimsFeature
 
     public init(role: Role, version: FormatVersion = .wire, features: UInt64 = 0) {
         self.version = version

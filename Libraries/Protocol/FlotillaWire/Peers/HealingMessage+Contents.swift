@@ -36,8 +36,11 @@ package struct Stray: Equatable, Sendable, WireCodable {
     package var cluster: ClusterID
     package var server: ServerUID
     package var term: Term
+    /// It is encoded after the list of strays.
+    package var history: HistoryID?
 
-    package init(cluster: ClusterID, server: ServerUID, term: Term) {
+    package init(cluster: ClusterID, server: ServerUID, term: Term, history: HistoryID? = nil) {
+        self.history = history
         self.cluster = cluster
         self.server = server
         self.term = term

@@ -46,7 +46,9 @@ package enum HealingMessage: Equatable, Sendable {
         case .chosenLeader(let server, let term):
             buffer.writeIdentifier(server)
             buffer.writeLittle(term.rawValue)
-        case .strays(let strays): buffer.writeList(strays) { $1.encode(into: &$0) }
+        case .strays(let strays):
+            buffer.writeList(strays) { $1.encode(into: &$0) }
+            buffer.writeHistories(strays.map(\.history))
         case .obsolete(let servers): buffer.writeList(servers) { $0.writeIdentifier($1) }
         case .dutyQuery(let round): buffer.writeLittle(round)
         case .duties(let duties, let round):
@@ -77,7 +79,10 @@ package enum HealingMessage: Equatable, Sendable {
         switch try reader.integer(as: UInt8.self) {
         case 0: return .report(try NodeReport(from: &reader))
         case 1: return .chosenLeader(try reader.identifier(), try reader.term())
-        case 2: return .strays(try reader.values(limit: page))
+        case 2:
+            var strays: [Stray] = try reader.values(limit: page)
+            try reader.readHistories(of: &strays, \.history)
+            return .strays(strays)
         case 3: return .obsolete(try reader.identifiers(limit: page))
         case 4: return .dutyQuery(round: try reader.integer())
         case 5: return .duties(try reader.values(limit: Duty.limit), round: try reader.integer())

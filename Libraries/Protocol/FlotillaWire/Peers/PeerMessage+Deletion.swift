@@ -8,6 +8,8 @@ extension PeerMessage {
         public var index: LogIndex
         /// The term of that entry.
         public var term: Term
+        /// The history that the entry has ended. Only `clustersDeleted` carries it.
+        package var history: HistoryID?
 
         public init(cluster: ClusterID, index: LogIndex, term: Term) {
             self.cluster = cluster
@@ -17,9 +19,9 @@ extension PeerMessage {
     }
 
     static func deletedClusters(from reader: inout WireReader) throws(WireError) -> [DeletedCluster] {
-        try reader.list(limit: Limits.clustersPerPage) { (reader) throws(WireError) -> DeletedCluster in
-            try DeletedCluster(from: &reader)
-        }
+        var clusters: [DeletedCluster] = try reader.values(limit: Limits.clustersPerPage)
+        try reader.readHistories(of: &clusters, \.history)
+        return clusters
     }
 }
 

@@ -75,7 +75,7 @@ extension PeerMessage {
         public var address: ConsensusAddress
         /// The last entry that it has applied; `nil` if it applies nothing now.
         public var applied: LogIndex?
-        /// Whether its node has room for commands, and a disk that is fast enough to lead.
+        /// Whether it is connected to a quorum, and its node can store commands and has a disk that is fast enough.
         public var canLead: Bool
 
         public init(address: ConsensusAddress, applied: LogIndex?, canLead: Bool) {

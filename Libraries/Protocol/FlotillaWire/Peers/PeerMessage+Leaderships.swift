@@ -11,6 +11,7 @@ extension PeerMessage {
             public var term: Term
             /// The leader that this server follows, or the server itself if it leads.
             public var leader: ServerUID?
+            package var history: HistoryID?
 
             public init(cluster: ClusterID, server: ServerUID, term: Term, leader: ServerUID?) {
                 self.cluster = cluster
@@ -44,6 +45,7 @@ extension PeerMessage.Leaderships: WireCodable {
             buffer.writeLittle(cluster.term.rawValue)
             buffer.writeIdentifier(optional: cluster.leader)
         }
+        buffer.writeHistories(clusters.map(\.history))
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -54,5 +56,6 @@ extension PeerMessage.Leaderships: WireCodable {
                     cluster: try reader.identifier(), server: try reader.identifier(), term: try reader.term(),
                     leader: try reader.optionalIdentifier())
             })
+        try reader.readHistories(of: &clusters, \.history)
     }
 }

@@ -12,6 +12,11 @@ extension PeerMessage {
             /// If the receiver already hosts a server of the cluster, the new member replaces it only if that server's
             /// term is not later, or if it knows that it was removed.
             public var term: Term
+            /// The sender's history. This and the following fields are only sent together with `createdAt`.
+            package var history: HistoryID?
+            /// What the member will need once it has caught up, and whether that may come from the receiver's reserve.
+            package var size = MemberSize.zero
+            package var mayUseReserve = true
 
             public init(member: Member, term: Term) {
                 self.member = member
@@ -76,6 +81,11 @@ extension PeerMessage.StartServer: WireCodable {
         buffer.writeBool(true)
         buffer.writeLittle(createdAt)
         initial.encodeAdditions(into: &buffer)
+        guard let joining, joining != Joining(member: joining.member, term: joining.term) else { return }
+        buffer.write(.invitation)
+        buffer.writeLittle(joining.history?.rawValue ?? 0)
+        joining.size.encode(into: &buffer)
+        buffer.writeBool(joining.mayUseReserve)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -86,5 +96,9 @@ extension PeerMessage.StartServer: WireCodable {
             joining: try reader.bool() ? Joining(member: try Member(from: &reader), term: try reader.term()) : nil,
             createdAt: reader.hasAddedFields() ? try reader.integer() : nil)
         try initial.readAdditions(from: &reader)
+        guard createdAt != nil, reader.take(.invitation) else { return }
+        joining?.history = HistoryID(rawValue: try reader.integer())
+        joining?.size = try MemberSize(from: &reader)
+        joining?.mayUseReserve = try reader.bool()
     }
 }

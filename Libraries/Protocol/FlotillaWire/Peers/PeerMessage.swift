@@ -134,7 +134,9 @@ public enum PeerMessage: Equatable, Sendable {
             buffer.writeIdentifier(server)
             buffer.writeIdentifier(cluster)
             buffer.writeBlock(command)
-        case .clustersDeleted(let clusters): buffer.writeList(clusters) { $1.encode(into: &$0) }
+        case .clustersDeleted(let clusters):
+            buffer.writeList(clusters) { $1.encode(into: &$0) }
+            buffer.writeHistories(clusters.map(\.history))
         case .deletionsHeard(let clusters): buffer.writeList(clusters) { $0.writeIdentifier($1) }
         case .leftBehind(let servers): buffer.writeList(servers) { $1.encode(into: &$0) }
         case .addresses(let places): buffer.writeList(places) { $1.encode(into: &$0) }

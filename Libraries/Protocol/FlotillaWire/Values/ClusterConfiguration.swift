@@ -61,6 +61,8 @@ public struct ClusterConfiguration: Hashable, Sendable {
     public var move: Move?
     /// `nil` below `FormatLevel.healing`, and for the private store of one node. Such a cluster counts as pinned.
     public var intent: Intent?
+    /// `nil` below `FormatLevel.histories`, and for a cluster that was never shrunk.
+    package var history: HistoryID?
 
     public init(members: [Member]) { self.members = members }
 
@@ -116,7 +118,7 @@ extension MemberRole: WireCodable {
 }
 
 /// `encode(into:)` and `init(from:)` cover only the members, as releases 0.1 and 0.2 expect them in the middle of a message.
-/// Level, move and intent are additions, which stand at the end of whatever holds the configuration.
+/// Level, move, intent and history are additions, which stand at the end of whatever holds the configuration.
 extension ClusterConfiguration: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         buffer.writeList(members) { $1.encode(into: &$0) }
@@ -146,24 +148,27 @@ extension ClusterConfiguration {
         encodeAdditions(into: &buffer)
     }
 
-    /// Writes level, move and intent; nothing at the original level.
+    /// Writes level, move, intent and history; nothing at the original level.
     package func encodeAdditions(into buffer: inout ByteBuffer) {
         guard formatLevel > .original else { return }
         buffer.writeBool(true)
         buffer.writeLittle(formatLevel.rawValue)
         buffer.writeIdentifier(optional: move?.old)
         buffer.writeIdentifier(optional: move?.new)
-        guard let intent else { return }
-        buffer.writeBool(true)
-        intent.encode(into: &buffer)
+        if let intent {
+            buffer.writeBool(true)
+            intent.encode(into: &buffer)
+        }
+        buffer.writeHistories([history])
     }
 
-    /// Reads level, move and intent, if they are there.
+    /// Reads level, move, intent and history, if they are there.
     package mutating func readAdditions(from reader: inout WireReader) throws(WireError) {
         guard reader.hasAddedFields() else { return }
         formatLevel = FormatLevel(try reader.integer())
         let (old, new): (ServerUID, ServerUID) = (try reader.identifier(), try reader.identifier())
         if formatLevel >= .healing, reader.hasAddedFields() { intent = try Intent(from: &reader) }
+        if formatLevel >= .histories, reader.take(.histories) { history = HistoryID(rawValue: try reader.integer()) }
         guard old != .none || new != .none else { return }
         guard old != new, member(old) != nil, member(new) != nil, formatLevel >= .moves else {
             throw WireError(.malformed, "a move from \(old) to \(new), which are not two members")

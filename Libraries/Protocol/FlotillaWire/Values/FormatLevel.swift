@@ -19,8 +19,10 @@ public struct FormatLevel: Hashable, Comparable, Sendable, CustomStringConvertib
     /// A configuration has an `Intent`, the two voters of a move share a seat, and a noop may carry a floor for numbers. The
     /// fleet has an identity and a catalogue of names.
     public static let healing = FormatLevel(2)
+    /// The configuration of a cluster that was shrunk identifies the cluster's history, and so does the record of its deletion.
+    public static let histories = FormatLevel(3)
     /// The highest level that this release knows.
-    public static let highest = healing
+    public static let highest = histories
 
     public static func < (left: FormatLevel, right: FormatLevel) -> Bool { left.rawValue < right.rawValue }
 

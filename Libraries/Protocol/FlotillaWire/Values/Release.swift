@@ -14,6 +14,11 @@ public struct Release: Comparable, Sendable, CustomStringConvertible {
     /// The release of this code. Nodes of the first release can't tell theirs.
     public static let current = Release(major: 0, minor: 5)
 
+    /// The highest format level that both this release and the current release know.
+    package var formatLevel: FormatLevel {
+        self >= .current ? .highest : minor >= 4 ? .healing : minor == 3 ? .moves : .original
+    }
+
     public static func < (left: Release, right: Release) -> Bool {
         (left.major, left.minor) < (right.major, right.minor)
     }

@@ -51,6 +51,11 @@ extension FlotillaClient {
             servers[cluster]?.first { $0.state == .leading && !$0.shortage.isEmpty }?.shortage
         }
 
+        /// Why the leader of a cluster has lately cancelled a copy, or why no node accepts its next step.
+        package func obstacle(of cluster: ClusterID) -> String? {
+            servers[cluster]?.first { $0.state == .leading && !$0.obstacle.isEmpty }?.obstacle
+        }
+
         /// What the nodes that have answered have of a cluster in the list.
         public func presence(of cluster: ClusterID) -> Presence {
             let states = Set(servers[cluster, default: []].map(\.state))

@@ -72,6 +72,11 @@ extension FlotillaClient {
         }
     }
 
+    /// Whether a node that answers has a server of this name.
+    package func isNameHeld(_ name: ClusterName) async throws -> Bool {
+        try await searchOwnFleet(for: name, size: nil, deadline(nil)).0.holder != nil
+    }
+
     private func notSettled(_ name: ClusterName) -> FlotillaError {
         FlotillaError(.timeout, "another caller is still starting or deleting cluster \(name); try again")
     }

@@ -14,6 +14,25 @@ extension FlotillaClient {
         return roster
     }
 
+    /// The silent endpoints, if the fleet that answers has fewer nodes than this client has endpoints. Such an endpoint may
+    /// be the last node of another fleet, whose other nodes have lost their disks.
+    package func silentEndpointsOutsideFleet() async throws -> [NodeAddress] {
+        let deadline = deadline(nil)
+        let endpoints = Set(try await endpoints())
+        guard let rows = try await roster(deadline)?.nodes,
+            Set(rows.filter { !$0.id.isStandIn }.map(\.name)).count < endpoints.count
+        else { return [] }
+        return await withTaskGroup(of: NodeAddress?.self) { group in
+            // Any error counts as silence.
+            for address in endpoints {
+                group.addTask {
+                    (try? await self.send(.listNodes(after: nil), to: address, deadline)) == nil ? address : nil
+                }
+            }
+            return await group.compactMap { $0 }.reduce(into: []) { $0.append($1) }
+        }
+    }
+
     /// Marks a node as leaving, so that it gets no new members, or as active again. The node may be down.
     ///
     /// - Returns: whether the fleet has stored the mark. One before release 0.3 can't.
@@ -23,15 +42,16 @@ extension FlotillaClient {
         let deadline = deadline(timeout)
         let connected = try await reachableNodes(deadline)
         guard let roster = try await roster(deadline) else { return false }
-        let own = connected.first { $0.node.name == name }
-        let rows = roster.nodes.filter { $0.name == name && $0.mark <= .empty && $0.id == own?.node.id ?? $0.id }
+        let rows = roster.disks(named: name, connected: connected.first { $0.node.name == name }?.node.id)
         guard !rows.isEmpty else { throw FlotillaError(.invalidArgument, "the fleet has no node named \(name)") }
         for row in rows {
             let request = FleetRequest.markNode(row.id, isLeaving ? .leaving : .active, count: 0)
             // The node itself puts marks in order that several operators set at the same time.
             var response: FleetResponse?
             // If that fails, the next line asks another node and throws its error.
-            if let own { response = try? await ask(request, at: own.address, min(deadline, Self.shortly))?.fleet() }
+            if let own = connected.first(where: { $0.node.id == row.id }) {
+                response = try? await ask(request, at: own.address, min(deadline, Self.shortly))?.fleet()
+            }
             if response == nil { response = try await askAnyNode(request, deadline) }
             try await spread(response, of: row.id, to: connected, deadline)
         }

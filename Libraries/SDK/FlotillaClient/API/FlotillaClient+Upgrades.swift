@@ -32,10 +32,9 @@ extension FlotillaClient {
         for node in ready {
             let response = try await send(.approveVersions(approved), to: node.address, of: node.name, deadline)
             guard case .done = response else { throw response.unexpected }
-            // Release 0.3 refuses a level that it does not know, and earlier ones have none.
-            let isCurrent = node.versions.map { $0.release >= .current } ?? false
-            _ = try await ask(
-                .approveFormatLevel(isCurrent ? .highest : .moves), at: node.address, of: node.name, deadline)
+            // A node refuses a level that it does not know.
+            let level = node.versions?.release.formatLevel ?? .original
+            _ = try await ask(.approveFormatLevel(level), at: node.address, of: node.name, deadline)
         }
         return (approved, leftOut)
     }

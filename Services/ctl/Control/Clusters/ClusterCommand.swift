@@ -152,9 +152,10 @@ struct ClusterCommand: ParsableCommand {
                 for cluster in list.clusters {
                     let members = cluster.members.map(\.description).joined(separator: ",")
                     let presence = list.presence(of: cluster.id)
-                    let note =
-                        presence == .running
-                        ? list.shortage(of: cluster.id).map { "\tshort: \($0)" } ?? "" : "\t\(presence)"
+                    let trouble =
+                        list.shortage(of: cluster.id).map { "\tshort: \($0)" }
+                        ?? list.obstacle(of: cluster.id).map { "\tblocked: \($0)" }
+                    let note = presence == .running ? trouble ?? "" : "\t\(presence)"
                     context.output.line(
                         "\(cluster.name)\t\(cluster.machine)\t\(cluster.leader.text)\t\(members)\(note)")
                 }

@@ -7,14 +7,15 @@ struct EachCluster<Value: Sendable> {
     private(set) var done: [Value] = []
     private var failures: [String] = []
 
-    init(_ names: [ClusterName], _ body: @escaping @Sendable (ClusterName) async throws -> Value) async throws {
+    /// - Parameter body: returns `nil` for a cluster that needs nothing.
+    init(_ names: [ClusterName], _ body: @escaping @Sendable (ClusterName) async throws -> Value?) async throws {
         let names = Set(names).sorted()
-        let results = try await inParallel(names) { name -> Result<Value, ControlFailure> in
+        let results = try await inParallel(names) { name -> Result<Value?, ControlFailure> in
             do { return .success(try await body(name)) } catch { return .failure(ControlFailure(error)) }
         }
         for (name, result) in zip(names, results) {
             switch result {
-            case .success(let value): done.append(value)
+            case .success(let value): if let value { done.append(value) }
             case .failure(let failure): failures.append("\(name): \(failure)")
             }
         }

@@ -10,7 +10,8 @@ extension MemberCommand {
             abstract: "Moves a member to another node, and deletes its old data.",
             discussion: """
                 The new member copies the data and then replaces the old member. The cluster stays available. If the \
-                command is interrupted, the leader finishes the move. A managed cluster stays managed, so it reverses \
+                command is interrupted, the leader finishes the move. The leader cancels a move that makes no progress \
+                for a minute. A managed cluster stays managed, so it reverses \
                 a move that puts too many members in one zone.
                 """)
 
@@ -54,10 +55,8 @@ extension MemberCommand {
 
         private func move(_ wanted: MemberMove, _ client: FlotillaClient, _ context: ControlContext) async throws {
             let isSourceUp = try await client.nodes().contains { $0.name == wanted.from }
-            let mover = MemberMover(client: client, name: wanted.cluster, from: wanted.from, isSourceUp: isSourceUp) {
-                members, refusing in
-                (members + refusing).contains(wanted.to) ? nil : wanted.to
-            }
+            try await client.checkDisk(of: wanted.to)
+            let mover = MemberMover(client: client, planned: wanted, isSourceUp: isSourceUp, alternatives: nil)
             let made = try await mover.run()
             guard made == wanted else {
                 throw ControlFailure(

@@ -40,9 +40,10 @@ struct ResizeCommand: ControlCommand {
         try await global.withClient(context, about: name) { client in
             if let name { return try show([await resize(try ClusterName(name), client)], context) }
             let list = try await client.clusterList()
-            // Without a leader nobody knows whether a cluster is short, so it is tried and reported.
-            var meant = list.clusters.filter {
-                list.presence(of: $0.id) == .running && (all || $0.leader == nil || list.shortage(of: $0.id) != nil)
+            // Only a leader knows whether its cluster is short. Clusters without a leader are asked again below.
+            var meant = list.clusters.filter { cluster in
+                let leader = list.servers[cluster.id]?.first { $0.state == .leading }
+                return list.presence(of: cluster.id) == .running && (all || leader?.shortage.isEmpty != true)
             }
             let store = try Store.defaultID()
             if meant.contains(where: { $0.name == store }) {
@@ -51,9 +52,27 @@ struct ResizeCommand: ControlCommand {
                     "flotilla: \(store) was skipped, because a store has a member on each host. If it is an "
                         + "ordinary cluster, run: flotilla cluster resize \(store)")
             }
-            let results = try await EachCluster(meant.map(\.name)) { try await resize($0, client) }
+            let results = try await EachCluster<View>(meant.map(\.name)) { name -> View? in
+                if short, try await !isShort(name, client) { return nil }
+                return try await resize(name, client)
+            }
             try show(results.done, context)
             try results.check("resized", silent: list.silent)
+        }
+    }
+
+    /// Waits for a leader that is connected to a quorum, and asks that leader.
+    private func isShort(_ name: ClusterName, _ client: FlotillaClient) async throws -> Bool {
+        let end = ContinuousClock.now + global.duration
+        while true {
+            let leader = try await client.cluster(name, of: Counter.self).members().leader
+            if let server = try await client.servers(named: leader)?.first(where: { $0.state == .leading }) {
+                return !server.shortage.isEmpty
+            }
+            guard .now < end else {
+                throw FlotillaError(.noLeader, "no leader has reported whether it is under-replicated")
+            }
+            try await Task.sleep(for: .milliseconds(100))
         }
     }
 

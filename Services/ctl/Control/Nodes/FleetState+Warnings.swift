@@ -7,11 +7,11 @@ extension FleetState {
             all.prefix(10).map(\.description).joined(separator: " ")
                 + (all.count > 10 ? " and \(all.count - 10) more" : "")
         }
-        let short = clusters.compactMap(\.leading).filter { $0["short"] == 1 }
+        let short = clusters.compactMap(\.leading).filter { $0["short"] == 1 || $0.note.hasPrefix("blocked: ") }
         let reasons = Dictionary(grouping: short, by: \.note).sorted { $0.key < $1.key }
         var warnings = reasons.prefix(10).map { "\(names($0.value.map(\.cluster))): \($0.key)" }
         if reasons.count > 10 {
-            warnings.append("\(short.count) clusters are under-replicated in total (flotilla cluster list)")
+            warnings.append("\(short.count) clusters are under-replicated or blocked in total (flotilla cluster list)")
         }
         let single = clusters.filter { $0.leading?["wanted_voters"] == 1 && $0.leading?["managed"] == 0 }.map(\.name)
         if nodes.count >= 3, !single.isEmpty {

@@ -1,5 +1,6 @@
 import FlotillaClient
 import FlotillaCommandLine
+import FlotillaFleet
 import FlotillaWire
 
 /// What the nodes of a fleet report about themselves and their clusters. It is only for planning: before a command
@@ -23,7 +24,8 @@ struct FleetState: Sendable {
     /// In order of their names.
     var clusters: [Cluster]
     /// `nil` in a fleet before release 0.3.
-    var roster: Roster?
+    let roster: Roster?
+    private let candidates: Set<NodeID>
 
     /// - Parameter owners: the cluster of each server, if its node reports that. Other servers are matched by name.
     init(
@@ -33,6 +35,8 @@ struct FleetState: Sendable {
         self.nodes = nodes.sorted { $0.node.name < $1.node.name }
         self.silent = silent
         self.roster = roster
+        // A node may have learnt that it is a candidate before the node that has supplied the roster.
+        candidates = (roster?.candidates ?? []).union(nodes.filter { $0["candidate_disk"] == 1 }.map(\.node.id))
         let servers = Dictionary(grouping: nodes.flatMap(\.servers), by: \.cluster)
         self.clusters = clusters.map { cluster in
             let own = servers[cluster.name, default: []].filter { owners[$0.uid] ?? cluster.id == cluster.id }
@@ -51,8 +55,14 @@ struct FleetState: Sendable {
         throw ControlFailure(ControlFailure.unavailable, reason ?? "no reachable node knows a node named \(name)")
     }
 
-    /// Returns a node's overview; `nil` if the node has not answered.
-    func overview(of name: NodeName) -> NodeOverview? { nodes.first { $0.node.name == name } }
+    /// Returns a node's overview; `nil` if the node has not answered. It comes from a candidate only if the current disk has
+    /// not answered.
+    func overview(of name: NodeName) -> NodeOverview? { currentDisk(of: name) ?? nodes.first { $0.node.name == name } }
+
+    /// Returns the overview of a node's current disk. Only that disk can say which members the node has.
+    func currentDisk(of name: NodeName) -> NodeOverview? { nodes.first { $0.node.name == name && !isCandidate($0) } }
+
+    func isCandidate(_ node: NodeOverview) -> Bool { candidates.contains(node.node.id) }
 
     /// Whether a node has answered, is in the roster, or has a member of a cluster.
     func knows(_ name: NodeName) -> Bool {
@@ -61,8 +71,7 @@ struct FleetState: Sendable {
 
     /// Returns the roster's row for the node that currently has this name.
     func row(of name: NodeName) -> Roster.Node? {
-        if let id = overview(of: name)?.node.id { return roster?[id] }
-        return roster?.nodes.filter { $0.name == name && $0.mark <= .empty }.min { $0.mark < $1.mark }
+        roster?.disks(named: name, connected: overview(of: name)?.node.id).min { $0.mark < $1.mark }
     }
 
     func mark(of name: NodeName) -> NodeMark { row(of: name)?.mark ?? .active }
@@ -75,27 +84,30 @@ struct FleetState: Sendable {
         Dictionary(nodes.map { ($0.node.name, $0.willingness) }, uniquingKeysWith: max)
     }
 
-    /// Returns a placement that chooses among the active nodes that have answered, by their numbers of members.
-    ///
-    /// - Parameter wanted: the nodes that may get members; `nil` for all.
-    func placement(on wanted: [NodeName]? = nil) -> Placement {
-        let members = clusters.flatMap { $0.members.map(\.node) }
-        let answered = nodes.map(\.node.name)
-        let zones = Set(members + answered).compactMap { name in zone(of: name).map { (name, $0) } }
-        return Placement(
-            on: answered.filter { wanted?.contains($0) ?? true && mark(of: $0) == .active },
-            zones: Dictionary(uniqueKeysWithValues: zones),
-            counts: Dictionary(members.map { ($0, 1) }, uniquingKeysWith: +))
+    /// The facts from which `Eligibility` decides. The leader checks format levels and state machines.
+    func facts(about overview: NodeOverview) -> Eligibility.Node {
+        var node = Eligibility.Node(name: overview.node.name)
+        node.isCandidate = isCandidate(overview)
+        node.mark = roster?[overview.node.id]?.mark ?? .active
+        node.room = overview.room
+        return node
     }
 
     /// Throws unless each of these nodes has answered and may get members.
     func checkTargets(_ names: [NodeName]?) throws {
-        for name in names ?? [] {
-            _ = try answer(of: name)
-            guard mark(of: name) == .active else {
-                throw ControlFailure(
-                    ControlFailure.refused, "node \(name) is \(mark(of: name)), and does not accept new members")
-            }
+        for name in names ?? [] { try Eligibility(for: .request).check(facts(about: answer(of: name))) }
+    }
+
+    /// The nodes of the followers to which a leader may hand over, in order of their names.
+    func successors(in cluster: Cluster) -> [NodeName] {
+        let voters = cluster.groups[0].filter { cluster.servers[$0]?.state != "promotable" }
+        return cluster.followers.filter { name in
+            guard let node = overview(of: name) else { return false }
+            let missed = Set(node.peers.map(\.name)).subtracting(node.peers.filter(\.isUp).map(\.name) + [name])
+            return Handover.Fitness(
+                appliesEntries: true, isFull: node["out_of_room"] == 1, hasSlowDisk: false,
+                seesQuorum: 2 * voters.count(where: missed.contains) < voters.count
+            ).canLead
         }
     }
 }
@@ -114,6 +126,11 @@ extension FleetState.Cluster {
         [false, true].map { isNonVoter in
             members.map(\.node).filter { (servers[$0]?.state == "nonVoter") == isNonVoter }
         }
+    }
+
+    var memberSize: MemberSize {
+        func largest(_ name: String) -> Int { Int(clamping: servers.values.compactMap { $0[name] }.max() ?? 0) }
+        return MemberSize(memoryBytes: largest("state_bytes"), diskBytes: largest("live_bytes"))
     }
 
     func hasMember(on node: NodeName) -> Bool { members.contains { $0.node == node } }
@@ -140,6 +157,15 @@ extension NodeOverview.Server {
 }
 
 extension FlotillaClient {
+    /// Throws if a node runs on a candidate disk. A member that is added there disappears when the real disk is mounted.
+    func checkDisk(of name: NodeName) async throws {
+        guard let roster = try await roster() else { return }
+        let candidates = roster.candidates
+        guard roster.nodes.contains(where: { $0.name == name && candidates.contains($0.id) }) else { return }
+        let disks = try await nodes().filter { $0.name == name }.map(\.id)
+        if !disks.isEmpty, candidates.isSuperset(of: disks) { throw Eligibility.Obstacle.candidate.error(on: name) }
+    }
+
     /// Asks all nodes for their state and their clusters.
     ///
     /// - Throws: `FlotillaError` if no node has answered.

@@ -20,7 +20,9 @@ struct LeaderPlan: Sendable {
             state.nodes.map { ($0.node.name, $0.servers.count { $0.state == "leader" }) }, uniquingKeysWith: max)
         let willingness = state.willingness
         for cluster in state.clusters where cluster.servers[node]?.state == "leader" {
-            let able = mostWilling(cluster.followers.filter { $0 != node }, willingness)
+            // The node is about to stop, so any follower is better than none.
+            let fit = mostWilling(state.successors(in: cluster), willingness)
+            let able = fit.isEmpty ? mostWilling(cluster.followers, willingness) : fit
             guard let next = able.min(by: { (counts[$0] ?? 0, $0) < (counts[$1] ?? 0, $1) }) else {
                 stuck.append(cluster.name)
                 continue
@@ -40,7 +42,7 @@ struct LeaderPlan: Sendable {
 }
 
 extension FleetState.Cluster {
-    /// The nodes whose members could lead, in order of their names.
+    /// The nodes whose members vote and follow a leader, in order of their names.
     var followers: [NodeName] { servers.filter { $0.value.state == "follower" }.keys.sorted() }
 }
 
@@ -73,7 +75,9 @@ private struct LeaderBalancer {
         let willingness = state.willingness
         for cluster in clusters {
             let own = cluster.leading.flatMap { positions[$0.id.node] } ?? 0
-            let able = mostWilling([nodes[own]] + cluster.followers, willingness).compactMap { positions[$0] }
+            let able = mostWilling([nodes[own]] + state.successors(in: cluster), willingness).compactMap {
+                positions[$0]
+            }
             let ranked =
                 followsRanks ? able.map { (Placement.rank(of: nodes[$0], for: cluster.name), $0) }.min(by: <)?.1 : nil
             let next = ranked ?? (able.contains(own) ? own : able.min { counts[$0] < counts[$1] } ?? own)

@@ -15,23 +15,25 @@ struct MemberMove: Equatable, Sendable, CustomStringConvertible {
 /// interrupted move continues, and this type can wait for a move that another operator has started.
 struct MemberMover: Sendable {
     /// How long the leader may refuse a change, and how long a new member may show no sign of life.
-    private static let patience = Duration.seconds(10)
+    static let patience = Duration.seconds(10)
 
     /// Why a member can't be moved.
-    static func noFreeNode(_ name: ClusterName, _ from: NodeName) -> String {
-        "the cluster already has a member on every eligible node (to run with one member fewer: flotilla member "
+    static func noFreeNode(_ name: ClusterName, _ from: NodeName, refusals: [String]) -> String {
+        guard refusals.isEmpty else { return refusals.joined(separator: ", and ") }
+        return "the cluster already has a member on every eligible node (to run with one member fewer: flotilla member "
             + "remove \(name)@\(from) --delete, or flotilla cluster resize)"
     }
 
     let client: FlotillaClient
-    let name: ClusterName
-    let from: NodeName
+    let planned: MemberMove
     /// Whether the old node is up. If it is down, the member's data stays on its disk.
     let isSourceUp: Bool
-    /// Chooses the node of the new member, which must be none of the given ones; `nil` if there is no such node.
-    let chooseTarget: @Sendable (_ members: [NodeName], _ refusing: [NodeName]) -> NodeName?
+    /// The nodes to try if the planned node can't take the member.
+    let alternatives: MemberTargets?
 
-    private var cluster: ClusterClient<Counter> { client.cluster(name, of: Counter.self) }
+    var name: ClusterName { planned.cluster }
+    var from: NodeName { planned.from }
+    var cluster: ClusterClient<Counter> { client.cluster(name, of: Counter.self) }
 
     /// Moves the member, and deletes its data.
     ///
@@ -39,7 +41,7 @@ struct MemberMover: Sendable {
     func run() async throws -> MemberMove? {
         var old: ServerUID?
         var new: Member?
-        var refusing: [NodeName] = []
+        var refusals: [NodeName: String] = [:]
         var limit = ContinuousClock.now + Self.patience
         while true {
             let members = try await cluster.members().configuration
@@ -49,8 +51,8 @@ struct MemberMover: Sendable {
                     old = member.uid
                     if members.move == nil {
                         // The leader has given up the last attempt.
-                        if let failed = new.take() { refusing.append(failed.id.node) }
-                        new = try await begin(member, members, &refusing)
+                        if let failed = new.take() { refusals[failed.id.node] = try await reasonForCancelling(failed) }
+                        new = try await begin(member, members, &refusals)
                     }
                     new = try await awaitOpenMove(of: member.uid) ?? new
                     limit = .now + Self.patience
@@ -68,32 +70,38 @@ struct MemberMover: Sendable {
 
     /// Asks the leader to add the new member.
     ///
-    /// - Returns: the member; `nil` if its node has turned out to be leaving, and another one must be chosen.
+    /// - Returns: the member; `nil` if its node may not take it, and another one must be chosen.
     private func begin(
-        _ old: Member, _ members: ClusterConfiguration, _ refusing: inout [NodeName]
+        _ old: Member, _ members: ClusterConfiguration, _ refusals: inout [NodeName: String]
     ) async throws -> Member? {
-        let target = try target(members, refusing)
+        let target = try target(members, refusals)
         var new = old
         do { new.uid = try await cluster.moveMember(old.uid, to: target).member } catch let error as FlotillaError
             where error.code == .refused
         {
-            refusing.append(target)
-            guard chooseTarget(members.members.map(\.id.node), refusing) != nil else { throw error }
+            refusals[target] = error.message
             return nil
         }
         new.id = ServerID(cluster: name, node: target)
         return new
     }
 
-    private func target(_ members: ClusterConfiguration, _ refusing: [NodeName]) throws -> NodeName {
-        if let target = chooseTarget(members.members.map(\.id.node), refusing) { return target }
-        let tried =
-            refusing.isEmpty ? "" : "; the move to \(refusing.map(\.description).joined(separator: ", ")) has failed"
-        throw FlotillaError(.refused, Self.noFreeNode(name, from) + tried)
+    func target(_ members: ClusterConfiguration, _ refusals: [NodeName: String]) throws -> NodeName {
+        let nodes = members.members.map(\.id.node)
+        let taken = nodes + refusals.keys
+        guard taken.contains(planned.to) else { return planned.to }
+        if let other = alternatives?.choose(for: name, leaving: from, besides: taken, apartFrom: nodes) { return other }
+        let reasons = refusals.values.sorted() + (alternatives?.refusals(of: name, besides: taken) ?? [])
+        throw FlotillaError(.refused, Self.noFreeNode(name, from, refusals: reasons))
     }
 
-    /// Waits until the move in progress has ended, whoever started it. Cancels it if it is the move of `old` and makes
-    /// no progress.
+    /// Only the leader that has cancelled a move knows why.
+    private func reasonForCancelling(_ new: Member) async throws -> String {
+        let leader = try await client.servers(named: try await cluster.members().leader)?.first
+        return leader.flatMap { $0.obstacle.isEmpty ? nil : $0.obstacle } ?? "the move to \(new.id.node) was cancelled"
+    }
+
+    /// Waits until the leader has finished or cancelled the move in progress, whoever started it.
     ///
     /// - Returns: the new member, if the move was that of `old`.
     private func awaitOpenMove(of old: ServerUID) async throws -> Member? {
@@ -105,11 +113,7 @@ struct MemberMover: Sendable {
                 return found
             }
             if move.old == old { found = new }
-            if let trouble = try await watch.trouble(of: new, in: list) {
-                guard move.old == old else { throw FlotillaError(.refused, "another move is stuck: \(trouble)") }
-                try await cluster.cancelMove(of: old)
-                throw FlotillaError(.refused, "the move was cancelled: \(trouble)")
-            }
+            try await cancelIfStuck(old, new: new, in: list, &watch)
             try await Task.sleep(for: .milliseconds(50))
         }
     }
@@ -132,54 +136,6 @@ struct MemberMover: Sendable {
             if remains.contains(uid) { try await client.deleteServer(id, uid: uid) }
         }
         return true
-    }
-
-    // MARK: Before the upgrade is finished
-
-    /// Adds the new member and then removes the old one, for clusters whose log can't record a move. An interruption
-    /// leaves one member too many.
-    private func moveStepByStep(_ old: Member, _ members: ClusterConfiguration) async throws -> MemberMove {
-        let target = try target(members, [])
-        let added: MemberChanged
-        do {
-            added = try await cluster.addMember(
-                on: target, role: old.role == .nonVoter ? .nonVoter : .promotable(target: .zero))
-        } catch let error as FlotillaError where error.code == .outcomeUnknown {
-            throw FlotillaError(
-                .refused,
-                "\(name)@\(target) may have been added; if so, remove either it or the old member: \(error.message)")
-        }
-        do {
-            try await awaitCatchUp(of: added)
-            if try await cluster.leader() == old.id {
-                // If nobody can take over now, the leader removes itself, and the others elect another one.
-                do { try await cluster.transferLeadership(to: target) } catch is FlotillaError {}
-            }
-            if isSourceUp { try await client.leaveAndDelete(old.id) } else { try await cluster.removeMember(old.id) }
-        } catch let error as FlotillaError {
-            throw FlotillaError(
-                .refused,
-                "\(name)@\(target) was added, and \(old.id) may still be a member; remove one: \(error.message)")
-        }
-        return MemberMove(cluster: name, from: from, to: target)
-    }
-
-    /// Waits until a new member has its role and has applied its own entry.
-    private func awaitCatchUp(of added: MemberChanged) async throws {
-        var watch = NewMemberWatch(client: client, patience: Self.patience)
-        while true {
-            let list = try await cluster.members()
-            guard let new = list.configuration.member(added.member) else {
-                throw FlotillaError(.unknownMember, "the new member was removed")
-            }
-            if new.isVoter || new.role == .nonVoter, let server = try await watch.server(new), server.state != "halted",
-                server["applied_index"] ?? 0 >= added.index.rawValue
-            {
-                return
-            }
-            if let trouble = try await watch.trouble(of: new, in: list) { throw FlotillaError(.refused, trouble) }
-            try await Task.sleep(for: .milliseconds(200))
-        }
     }
 }
 

@@ -18,26 +18,20 @@ struct MemberMoves {
     /// - Parameters:
     ///   - atOnce: how many clusters are moved at a time.
     ///   - state: shows which nodes are up.
-    ///   - alternatives: chooses another node if the planned one is leaving or has gained a member of the cluster in
-    ///     the meantime. With `nil` the move fails in that case.
+    ///   - alternatives: chooses another node if the planned one refuses the member, or has gained a member of the cluster
+    ///     in the meantime. With `nil` the move fails in that case.
     mutating func make(
-        _ moves: [MemberMove], atOnce: Int, or alternatives: Placement? = nil, _ client: FlotillaClient,
+        _ moves: [MemberMove], atOnce: Int, or alternatives: MemberTargets? = nil, _ client: FlotillaClient,
         _ state: FleetState,
         _ context: ControlContext, _ output: OutputFormat
     ) async throws {
-        let up = Set(state.nodes.map(\.node.name))
+        let up = Set(state.nodes.filter { !state.isCandidate($0) }.map(\.node.name))
         let clusters = Dictionary(grouping: moves, by: \.cluster).sorted { $0.key < $1.key }.map(\.value)
         let results = try await inParallel(clusters, atOnce: atOnce) { moves -> ([MemberMove], Failure?) in
             var done: [MemberMove] = []
             for move in moves {
                 let mover = MemberMover(
-                    client: client, name: move.cluster, from: move.from, isSourceUp: up.contains(move.from)
-                ) {
-                    members, refusing in
-                    guard (members + refusing).contains(move.to) else { return move.to }
-                    var placement = alternatives?.without(refusing)
-                    return placement?.place(move.cluster, besides: members, insteadOf: move.from)
-                }
+                    client: client, planned: move, isSourceUp: up.contains(move.from), alternatives: alternatives)
                 do {
                     guard let made = try await mover.run() else { continue }
                     done.append(made)

@@ -1,3 +1,4 @@
+import FlotillaFleet
 import FlotillaWire
 
 /// A plan of moves that spreads members evenly over zones and nodes.
@@ -9,11 +10,11 @@ struct MemberPlan: Sendable {
     private var names: [ClusterName] = []
     /// For each of these clusters, the nodes of its voters and of its non-voters after the moves planned so far.
     private var groups: [[[NodeName]]] = []
-    private var placement: Placement
+    private var targets: MemberTargets
 
     /// - Parameter nodes: the nodes that may get or lose members; `nil` for all active ones that have answered.
     init(_ state: FleetState, on nodes: [NodeName]? = nil) {
-        placement = state.placement(on: nodes)
+        targets = MemberTargets(state, on: nodes)
         let unplaced = Set(state.clusters.flatMap { $0.members.map(\.node) }).filter { state.zone(of: $0) == nil }
         for cluster in state.clusters where cluster.hasMemberServer {
             if let member = cluster.members.first(where: { unplaced.contains($0.node) }) {
@@ -31,8 +32,8 @@ struct MemberPlan: Sendable {
 
     /// Moves members of a cluster that share a zone into zones where it has none.
     private mutating func separate(_ cluster: Int, _ name: ClusterName) {
-        for node in groups[cluster].joined().filter(placement.nodes.contains) {
-            let better = placement.nodes.filter { gain(cluster, from: node, to: $0) ?? 0 > 0 }
+        for node in groups[cluster].joined().filter(targets.names.contains) {
+            let better = targets.names.filter { gain(cluster, from: node, to: $0) ?? 0 > 0 }
             guard let next = better.min(by: { load($0) < load($1) }) else { continue }
             move(cluster, name, from: node, to: next)
         }
@@ -42,7 +43,7 @@ struct MemberPlan: Sendable {
     ///
     /// - Returns: whether that was possible.
     private mutating func level() -> Bool {
-        let nodes = placement.nodes.sorted { load($0) < load($1) }
+        let nodes = targets.names.sorted { load($0) < load($1) }
         for full in nodes.reversed() {
             for free in nodes {
                 guard load(full).0 - load(free).0 > 1 else { break }
@@ -55,18 +56,21 @@ struct MemberPlan: Sendable {
         return false
     }
 
-    /// As `Placement.gain`; `nil` unless the cluster has a member on the first node and none on the second.
+    /// As `MemberTargets.gain`; `nil` unless the cluster has a member on the first node and none on the second, and the
+    /// member fits there without the reserve.
     private func gain(_ cluster: Int, from: NodeName, to: NodeName) -> Int? {
-        guard let group = groups[cluster].first(where: { $0.contains(from) }), !groups[cluster].joined().contains(to)
+        guard let group = groups[cluster].first(where: { $0.contains(from) }), !groups[cluster].joined().contains(to),
+            targets.verdict(for: names[cluster], on: to) == .fits
         else { return nil }
-        return placement.gain(from: from, to: to, among: group.filter { $0 != from })
+        return targets.gain(from: from, to: to, among: group.filter { $0 != from })
     }
 
-    private func load(_ node: NodeName) -> (Int, NodeName) { (placement.counts?[node] ?? 0, node) }
+    private func load(_ node: NodeName) -> (Int, NodeName) { (targets.counts[node] ?? 0, node) }
 
     private mutating func move(_ cluster: Int, _ name: ClusterName, from: NodeName, to: NodeName) {
         groups[cluster] = groups[cluster].map { $0.map { $0 == from ? to : $0 } }
-        placement.move(from: from, to: to)
-        moves.append(MemberMove(cluster: name, from: from, to: to))
+        let move = MemberMove(cluster: name, from: from, to: to)
+        targets.plan(move)
+        moves.append(move)
     }
 }

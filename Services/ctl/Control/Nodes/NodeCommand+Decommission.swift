@@ -1,6 +1,7 @@
 import ArgumentParser
 import FlotillaClient
 import FlotillaCommandLine
+import FlotillaFleet
 import FlotillaWire
 
 extension NodeCommand {
@@ -51,10 +52,7 @@ extension NodeCommand {
                 if !state.knows(name) { _ = try state.answer(of: name) }
                 if cancel { return try await reactivate(name, client, context) }
                 try state.checkTargets(targets?.filter { $0 != name })
-                if dryRun {
-                    let named = Set(state.clusters.filter { $0.hasMember(on: name) }.map(\.name))
-                    return try show(plan(name, state, targets).filter { named.contains($0.cluster) }, context)
-                }
+                if dryRun { return try show(plan(name, state, targets), state, context) }
                 if state.row(of: name) != nil { try await client.markNode(name, asLeaving: true) }
                 let (moves, last) = try await moveAll(from: name, to: targets, state, client, context)
                 do { try moves.report(context, global.output) } catch var failure as ControlFailure {
@@ -86,6 +84,9 @@ extension NodeCommand {
 
         // MARK: Moving
 
+        /// The moves, and the capacity that they leave.
+        private typealias Plan = (moves: [MemberMove], rest: MemberTargets)
+
         /// Moves the members of all clusters that name the node, or have a server there.
         ///
         /// - Returns: the moves, and the state of the fleet after them.
@@ -95,17 +96,17 @@ extension NodeCommand {
         ) async throws -> (MemberMoves, FleetState) {
             var (moves, state) = (MemberMoves(), first)
             for _ in 0..<Self.passes {
-                let planned = plan(name, state, targets)
+                let (planned, rest) = plan(name, state, targets)
                 if planned.isEmpty { break }
                 try await moves.make(
-                    planned, atOnce: parallel, or: state.placement(on: targets).without([name]), client, state, context,
+                    planned, atOnce: parallel, or: rest, client, state, context,
                     global.output)
                 guard moves.failures.isEmpty else { break }
                 state = try await client.fleetState()
             }
             for place in moves.failures.indices {
                 let cluster = moves.failures[place].cluster
-                let server = state.overview(of: name)?.servers.first { $0.cluster == cluster }
+                let server = state.currentDisk(of: name)?.servers.first { $0.cluster == cluster }
                 if let server, server.state == "stopped" { moves.failures[place].reason += "; \(server.id) is stopped" }
             }
             return (moves, state)
@@ -113,23 +114,30 @@ extension NodeCommand {
 
         /// Finds a new node for each member. If there is none, the move's target is the node itself. Such a move fails
         /// unless it was started earlier.
-        private func plan(_ name: NodeName, _ state: FleetState, _ targets: [NodeName]?) -> [MemberMove] {
-            var placement = state.placement(on: targets).without([name])
-            return state.clusters.filter { $0.hasMemberServer && ($0.hasMember(on: name) || $0.servers[name] != nil) }
-                .map { cluster in
-                    let nodes = cluster.members.map(\.node)
-                    let next =
-                        cluster.hasMember(on: name)
-                        ? placement.place(
-                            cluster.name, besides: nodes, insteadOf: name,
-                            apartFrom: cluster.groups.first { $0.contains(name) }) : nil
-                    return MemberMove(cluster: cluster.name, from: name, to: next ?? name)
+        private func plan(_ name: NodeName, _ state: FleetState, _ wanted: [NodeName]?) -> Plan {
+            var targets = MemberTargets(state, on: wanted)
+            let moves = state.clusters.filter {
+                $0.hasMemberServer && ($0.hasMember(on: name) || $0.servers[name] != nil)
+            }
+            .map { cluster in
+                let next = cluster.groups.first { $0.contains(name) }.flatMap {
+                    targets.choose(
+                        for: cluster.name, leaving: name, besides: cluster.members.map(\.node), apartFrom: $0)
                 }
+                let move = MemberMove(cluster: cluster.name, from: name, to: next ?? name)
+                if next != nil { targets.plan(move) }
+                return move
+            }
+            return (moves, targets)
         }
 
-        private func show(_ planned: [MemberMove], _ context: ControlContext) throws {
-            let failures = planned.filter { $0.to == $0.from }.map {
-                MemberMoves.Failure(cluster: $0.cluster, reason: MemberMover.noFreeNode($0.cluster, $0.from))
+        private func show(_ plan: Plan, _ state: FleetState, _ context: ControlContext) throws {
+            let members = Dictionary(state.clusters.map { ($0.name, $0.members.map(\.node)) }, uniquingKeysWith: +)
+            let planned = plan.moves.filter { members[$0.cluster]?.contains($0.from) == true }
+            let failures = planned.filter { $0.to == $0.from }.map { move in
+                let refusals = plan.rest.refusals(of: move.cluster, besides: members[move.cluster] ?? [])
+                return MemberMoves.Failure(
+                    cluster: move.cluster, reason: MemberMover.noFreeNode(move.cluster, move.from, refusals: refusals))
             }
             try MemberMoves(failures: failures).report(
                 planned: planned.filter { $0.to != $0.from }, context, global.output)
@@ -148,9 +156,15 @@ extension NodeCommand {
                     "these clusters still have a member on \(name); run the command again: "
                         + "\(naming.joined(separator: " "))")
             }
-            guard let node = state.overview(of: name) else {
+            guard let node = state.currentDisk(of: name) else {
                 if state.row(of: name) == nil, state.roster?[NodeID(standInFor: name)] != nil {
                     throw ControlFailure(ControlFailure.incomplete, Self.neverMet(name))
+                }
+                if state.overview(of: name) != nil {
+                    throw ControlFailure(
+                        ControlFailure.incomplete,
+                        "no reachable cluster has a member on \(name), but clusters that only \(name) hosts can't be "
+                            + "checked, because \(Eligibility.Obstacle.candidate.reason(on: name))")
                 }
                 let others = Set(state.silent.compactMap(\.name)).subtracting([name]).sorted().map(\.description)
                 let holders = others.isEmpty ? "it has" : "it and \(others.joined(separator: ", ")) have"

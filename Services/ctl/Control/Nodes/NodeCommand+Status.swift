@@ -151,7 +151,7 @@ struct NodeStatus: Encodable {
         self.name = name.description
         up = overview != nil
         seen_by_peers = state.nodes.contains { $0.peers.contains { $0.name == name && $0.isUp } }
-        candidate = overview?["candidate_disk"] == 1
+        candidate = overview.map(state.isCandidate) ?? false
         short = overview?.servers.count { $0["short"] == 1 } ?? 0
         address = (overview?.node.address ?? state.silent.first { $0.name == name }?.address)?.description
         zone = state.zone(of: name).flatMap { $0.isEmpty ? nil : $0 }

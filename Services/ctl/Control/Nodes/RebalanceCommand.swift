@@ -1,6 +1,7 @@
 import ArgumentParser
 import FlotillaClient
 import FlotillaCommandLine
+import FlotillaFleet
 import FlotillaWire
 
 struct RebalanceCommand: ControlCommand {
@@ -11,9 +12,9 @@ struct RebalanceCommand: ControlCommand {
             Use this command after adding or restarting nodes. Moving a member copies its data to another node while \
             the cluster stays available. If the command is interrupted, run it again.
 
-            Nodes that are down keep their members. Nodes that are being decommissioned receive no members. Leadership \
-            is not transferred to drained nodes, and goes to nodes with 'lead: last-resort' only if there is no \
-            alternative.
+            Nodes that are down keep their members. A node receives no members if it is being decommissioned, is \
+            running without its data directory, or has too little memory or disk space. Leadership is not transferred \
+            to drained nodes, and goes to nodes with 'lead: last-resort' only if there is no alternative.
             """)
 
     @Flag(help: "Only transfer leadership, which copies no data.") var leadersOnly = false
@@ -40,6 +41,9 @@ struct RebalanceCommand: ControlCommand {
             var members = MemberMoves()
             let plan = leadersOnly ? nil : MemberPlan(state, on: nodes)
             let planned = plan?.moves ?? []
+            for node in state.nodes where plan != nil && state.isCandidate(node) {
+                context.errors.line("flotilla: skipped: \(Eligibility.Obstacle.candidate.reason(on: node.node.name))")
+            }
             for (cluster, reason) in plan?.skipped ?? [] {
                 context.errors.line("flotilla: \(cluster) keeps its members: \(reason)")
             }

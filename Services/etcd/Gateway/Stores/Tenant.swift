@@ -108,12 +108,13 @@ final class Tenant: Sendable {
             } catch {
                 let failure = EtcdError(error)
                 let isGone = [.unknownCluster, .deleted].contains((error as? FlotillaError)?.code)
+                let isUnreachable = (error as? FlotillaError)?.code == .unreachable
                 state.withLock { state in
                     state.failure = failure
                     if isGone { state.isReady = false }
                 }
-                // Clients get one error for all reasons why a store is gone, but the operator needs each of them.
-                if logged.insert(isGone ? "\(error)" : "\(failure)").inserted, !Task.isCancelled {
+                // Clients get one error for all reasons why a store is missing, but the operator needs each of them.
+                if logged.insert(isGone || isUnreachable ? "\(error)" : "\(failure)").inserted, !Task.isCancelled {
                     logger.warning("the cluster can't be used; retrying: \(error)\(isGone ? cure : "")")
                 }
             }
@@ -126,7 +127,7 @@ final class Tenant: Sendable {
         // clients that all their keys are gone.
         let named =
             known == nil && !settings.neverCreates
-            ? try await client.create("\(name)", of: Tree.self) : try client.tree("\(name)")
+            ? try await findOrCreateCluster() : try client.tree("\(name)")
         let revision = try await named.query(.revision).revision
         let tree = try await named.pinned()
         if let known, known.tree.identity == tree.identity { return known }
@@ -147,6 +148,23 @@ final class Tenant: Sendable {
         _ = try await link.ask(.revision)
         state.withLock { $0.link = link }
         return link
+    }
+
+    /// Creates no store while a silent endpoint may have its data.
+    private func findOrCreateCluster() async throws -> ClusterClient<Tree> {
+        if try await !client.isNameHeld(name), case let silent = try await client.silentEndpointsOutsideFleet(),
+            !silent.isEmpty
+        {
+            throw FlotillaError(
+                .unreachable,
+                """
+                the store is not created automatically, because the fleet that responds has fewer nodes than the gateway \
+                has endpoints, and these silent endpoints may have the data: \
+                \(silent.map(\.description).sorted().joined(separator: ", ")). To create an empty store anyway, run: \
+                flotilla cluster start \(name) --machine tree
+                """)
+        }
+        return try await client.create("\(name)", of: Tree.self)
     }
 
     /// Throws unless another cluster of the store's name continues the one that clients have seen.

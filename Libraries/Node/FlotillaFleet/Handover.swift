@@ -2,8 +2,8 @@ import FlotillaConsensus
 import FlotillaWire
 
 /// Chooses the member that a leader asks to take over, and decides when it asks again.
-struct Handover {
-    enum Reason: Equatable {
+package struct Handover {
+    package enum Reason: Equatable {
         /// The leader can't apply committed entries.
         case cannotServe
         /// Its state differs from that of a majority.
@@ -19,20 +19,35 @@ struct Handover {
         case balance
 
         /// Whether the node's disk is to blame. An alert counts these.
-        var isOfDisk: Bool { if case .slowDisk = self { true } else { self == .noRoom } }
+        package var isOfDisk: Bool { if case .slowDisk = self { true } else { self == .noRoom } }
     }
 
     /// Another voter that is up.
-    struct Candidate {
-        var uid: ServerUID
-        var match = LogIndex.zero
-        var willingness = Willingness.willing
-        var isFull = false
+    package struct Candidate {
+        package var uid: ServerUID
+        package var match = LogIndex.zero
+        package var willingness = Willingness.willing
+        package var isFull = false
         /// Whether it wins among members that are equally willing.
-        var isPreferred = false
+        package var isPreferred = false
         /// Whether it lacks committed entries, and whether it is getting a snapshot for them.
-        var isBehind = false
-        var isInstalling = false
+        package var isBehind = false
+        package var isInstalling = false
+
+        package init(uid: ServerUID) { self.uid = uid }
+    }
+
+    /// Decides whether a member can lead.
+    package struct Fitness {
+        /// Whether the member should campaign later than the others. An election never waits for more than this.
+        package let isReluctant: Bool
+        /// Whether a leader that could stay may hand over to the member.
+        package let canLead: Bool
+
+        package init(appliesEntries: Bool, isFull: Bool, hasSlowDisk: Bool, seesQuorum: Bool) {
+            isReluctant = !appliesEntries || isFull
+            canLead = !isReluctant && !hasSlowDisk && seesQuorum
+        }
     }
 
     private struct Attempts {
@@ -51,9 +66,11 @@ struct Handover {
     private var attempts: [Attempts] = []
     private var underWay: Reason?
 
+    package init() {}
+
     /// Whether the pause after the last attempt is over. A server that leads again after it has handed over waits longer: the
     /// others are no better then, and leadership must not go round and round.
-    func isDue(_ reason: Reason, in term: Term, at now: Instant) -> Bool {
+    package func isDue(_ reason: Reason, in term: Term, at now: Instant) -> Bool {
         guard let last = attempts.first(where: { $0.reason == reason }) else { return true }
         let (hasFailed, pause) = (last.term == term, now - last.lastAt)
         switch reason {
@@ -67,7 +84,7 @@ struct Handover {
     }
 
     /// The member to ask now; `nil` if there is none, or if no attempt is due. All are asked once before any is asked again.
-    mutating func successor(
+    package mutating func successor(
         for reason: Reason, among candidates: [Candidate], in term: Term, at now: Instant
     ) -> ServerUID? {
         // Only a leader that can't serve must remember that it has found nobody.
@@ -97,10 +114,10 @@ struct Handover {
     }
 
     /// Whether all members were asked in vain.
-    func isExhausted(_ reason: Reason) -> Bool { attempts.contains { $0.reason == reason && $0.isExhausted } }
+    package func isExhausted(_ reason: Reason) -> Bool { attempts.contains { $0.reason == reason && $0.isExhausted } }
 
     /// Called when a transfer has ended.
     ///
     /// - Returns: its reason; `nil` if a client has asked for it.
-    mutating func end() -> Reason? { underWay.take() }
+    package mutating func end() -> Reason? { underWay.take() }
 }

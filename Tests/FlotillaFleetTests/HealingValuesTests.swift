@@ -2,20 +2,17 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-@testable import FlotillaKernel
+@testable import FlotillaFleet
 
-private func at(_ seconds: Int) -> Instant { Instant(nanoseconds: 0) + .seconds(seconds) }
 private let servers = (0..<3).map { ServerUID(high: 1, low: $0) }
 private let nodes = (0..<4).map { NodeID(high: 1, low: $0) }
 
 @Suite("The rules of healing, without a kernel")
 struct HealingValuesTests {
     @Test func `a handover asks members with room first, then willing ones, and each once`() {
-        let members = [
-            Handover.Candidate(uid: servers[0], match: LogIndex(9), isFull: true),
-            Handover.Candidate(uid: servers[1], match: LogIndex(9), willingness: .drained),
-            Handover.Candidate(uid: servers[2]),
-        ]
+        var members = servers.map(Handover.Candidate.init)
+        (members[0].match, members[0].isFull) = (LogIndex(9), true)
+        (members[1].match, members[1].willingness) = (LogIndex(9), .drained)
         var handover = Handover()
         let asked = (0..<5).map { handover.successor(for: .cannotServe, among: members, in: Term(1), at: at($0)) }
         #expect(asked == [servers[2], servers[1], servers[0], servers[2], nil] && handover.isExhausted(.cannotServe))
@@ -29,22 +26,9 @@ struct HealingValuesTests {
         #expect(handover.isDue(.noRoom, in: Term(1), at: at(5)) && !handover.isDue(.noRoom, in: Term(3), at: at(59)))
     }
 
-    @Test func `a node is dead by the word of more than half, and stable after a quiet minute`() {
-        var watch = FleetWatch(stableAfter: .seconds(60), deadAfter: .seconds(100), now: at(0))
-        var report = NodeReport()
-        report.silent = [nodes[3]]
-        let verdicts = nodes.prefix(3).map { node in
-            watch.cameUp(node, at: at(0))
-            watch.take(report, from: node, at: at(0))
-            return watch.health(of: nodes[3], in: nodes, at: at(0))
-        }
-        #expect(verdicts == [.down, .down, .dead])
-        #expect([99, 100].map { watch.longSilent(among: nodes, at: at($0)) } == [[], [nodes[3]]])
-        for isTroubled in [true, false] {
-            report.isTroubled = isTroubled
-            watch.take(report, from: nodes[0], at: at(30))
-        }
-        #expect(nodes.prefix(2).map { watch.health(of: $0, in: nodes, at: at(60)) } == [.up, .stable])
+    @Test func `a member without a quorum gets no voluntary handover, but campaigns as usual`() {
+        let fitness = Handover.Fitness(appliesEntries: true, isFull: false, hasSlowDisk: false, seesQuorum: false)
+        #expect(!fitness.canLead && !fitness.isReluctant)
     }
 
     @Test func `a node makes four copies at a time, and twenty handovers a second`() {
@@ -52,15 +36,6 @@ struct HealingValuesTests {
         let copies = (1...9).count { reconciler.beginCopy(of: ClusterID(high: 1, low: $0)) }
         let handovers = (0..<100).count { reconciler.beginHandover(at: at(1 + $0 / 50)) }
         #expect(copies == 4 && handovers == 40)
-    }
-
-    @Test func `a new member stalls only without progress, and its node is avoided for a while`() throws {
-        var tenure = Tenure(term: Term(1), patience: .seconds(60), now: at(0))
-        for second in [0, 60] { tenure.observe([(servers[0], true), (servers[1], false)], at: at(second)) }
-        tenure.avoid(try NodeName("n1"), at: at(60))
-        #expect(
-            tenure.stalled(at: at(60)) == [servers[1]]
-                && [659, 660].map { tenure.avoided(at: at($0)).count } == [1, 0])
     }
 
     @Test(arguments: [(false, [6, 9, 18, 60, 120, 180, 240, 300]), (true, [60, 120, 240])])

@@ -4,12 +4,11 @@ extension NodeAdmission.Side {
     /// The rows of real nodes.
     fileprivate var nodes: [Roster.Node] { roster.nodes.filter { !$0.id.isStandIn } }
 
-    /// Whether no node of this side has ever had a server. A node of an earlier release does not say.
-    fileprivate var isUnused: Bool { nodes.allSatisfy { !$0.isUsed && $0.zone != nil } }
-
     /// Whether this side has no data and looks for a fleet. One with configured nodes belongs to those, and not to
     /// whoever dials it.
-    fileprivate var wantsToJoin: Bool { isUnused && (introduction.reason != .accepted || !introduction.hasPeers) }
+    fileprivate var wantsToJoin: Bool {
+        roster.isUnused && (introduction.reason != .accepted || !introduction.hasPeers)
+    }
 
     fileprivate var names: Set<NodeName> { Set(nodes.map(\.name)) }
     fileprivate var namesUp: Set<NodeName> { Set(introduction.up.compactMap { roster[$0]?.name }) }
@@ -22,14 +21,18 @@ struct Strangers {
     let other: NodeAdmission.Side
 
     /// Why the two must not connect; `nil` if they may.
-    var obstacle: String? {
+    ///
+    /// - Parameter isClaimed: whether one side is empty and belongs to the fleet of the other side.
+    func obstacle(isClaimed: Bool) -> String? {
         guard !own.nodes.contains(where: { other.roster[$0.id] != nil }) else { return nil }
         guard own.roster.nodes.count + other.roster.nodes.count <= Limits.rosterNodes else {
             return "a fleet can have had \(Limits.rosterNodes) data directories at most"
         }
         if let name = own.namesUp.intersection(other.namesUp).min() { return "a node named \(name) is up in both" }
         let reason = max(own.introduction.reason.rawValue, other.introduction.reason.rawValue)
-        if own.wantsToJoin || other.wantsToJoin || reason == PeerMessage.Introduction.Reason.meeting.rawValue {
+        if isClaimed || own.wantsToJoin || other.wantsToJoin
+            || reason == PeerMessage.Introduction.Reason.meeting.rawValue
+        {
             return nil
         }
         if let name = own.names.intersection(other.names).min() { return "each has a node named \(name)" }

@@ -2,38 +2,37 @@ import FlotillaConsensus
 import FlotillaWire
 
 /// Limits the automatic steps of all leaders on one node, so that healing never crowds out the clients.
-struct Reconciler {
+package struct Reconciler {
     /// How many clusters may copy their data to new members at a time.
-    static let copiesMax = 4
-    static let handoversPerSecond = 20
+    private static let copiesMax = 4
+    private static let handoversPerSecond = 20
 
-    private(set) var planner = Planner()
+    package private(set) var planner = Planner()
     /// Rises when something has changed on which plans depend.
-    private(set) var version = 0
-    private var versionNews = 0
+    package private(set) var version = 0
     /// The clusters that copy their data.
-    private(set) var copying: [ClusterID] = []
+    package private(set) var copying: [ClusterID] = []
     private var handovers = (since: Instant(nanoseconds: 0), count: 0)
 
-    /// - Parameter versionNews: changes with the state machines that nodes have.
-    mutating func update(_ planner: Planner, versionNews: Int) {
-        guard planner != self.planner || versionNews != self.versionNews else { return }
+    package init() {}
+
+    package mutating func update(_ planner: Planner) {
+        guard planner != self.planner else { return }
         self.planner = planner
-        self.versionNews = versionNews
         version += 1
     }
 
     /// Takes a turn to copy a cluster's data, if one is free. A cluster makes one copy at a time.
-    mutating func beginCopy(of cluster: ClusterID) -> Bool {
+    package mutating func beginCopy(of cluster: ClusterID) -> Bool {
         guard copying.count < Self.copiesMax, !copying.contains(cluster) else { return false }
         copying.append(cluster)
         return true
     }
 
-    mutating func endCopy(of cluster: ClusterID) { copying.removeAll { $0 == cluster } }
+    package mutating func endCopy(of cluster: ClusterID) { copying.removeAll { $0 == cluster } }
 
     /// Takes a turn to balance a leader, if one is left in this second.
-    mutating func beginHandover(at now: Instant) -> Bool {
+    package mutating func beginHandover(at now: Instant) -> Bool {
         if handovers.since + .seconds(1) <= now { handovers = (now, 0) }
         handovers.count += 1
         return handovers.count <= Self.handoversPerSecond

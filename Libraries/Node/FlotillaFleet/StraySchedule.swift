@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 
 /// Decides when servers without a leader ask all nodes whether their clusters still need them.
-struct StraySchedule {
+package struct StraySchedule {
     private static let interval = Duration.seconds(3)
     private static let roundsInMinute = 20
 
@@ -10,10 +10,12 @@ struct StraySchedule {
     /// In how many rounds in a row each server has had no leader.
     private var rounds: [ServerUID: Int] = [:]
 
-    func isDue(at now: Instant) -> Bool { next <= now }
+    package init() {}
+
+    package func isDue(at now: Instant) -> Bool { next <= now }
 
     /// Takes all servers that have no leader, and returns those that ask now.
-    mutating func round(of servers: [(uid: ServerUID, isRemoved: Bool)], at now: Instant) -> [ServerUID] {
+    package mutating func round(of servers: [(uid: ServerUID, isRemoved: Bool)], at now: Instant) -> [ServerUID] {
         next = now + Self.interval
         rounds = Dictionary(servers.map { ($0.uid, rounds[$0.uid, default: 0] + 1) }, uniquingKeysWith: max)
         return servers.filter { Self.asks(in: rounds[$0.uid, default: 0], isRemoved: $0.isRemoved) }.map(\.uid)
@@ -26,5 +28,5 @@ struct StraySchedule {
     }
 
     /// Whether a server has had no leader for about a minute.
-    func isOld(_ server: ServerUID) -> Bool { rounds[server, default: 0] >= Self.roundsInMinute }
+    package func isOld(_ server: ServerUID) -> Bool { rounds[server, default: 0] >= Self.roundsInMinute }
 }

@@ -2,23 +2,25 @@ import FlotillaConsensus
 import FlotillaWire
 
 /// What follows from all rows of a roster together.
-struct FleetStanding {
+package struct FleetStanding {
     /// The identities of the fleet, the lowest first; none before its first census.
-    let fleets: [FleetID]
+    package let fleets: [FleetID]
     /// The nodes that may have servers. All of them must take part in a census, and the first coordinates it.
-    let electorate: [NodeID]
+    package let electorate: [NodeID]
     /// Equal on nodes with equal electorates, and never 0.
-    let electorateHash: UInt64
-    let unforgotten: [NodeID]
+    package let electorateHash: UInt64
+    package let unforgotten: [NodeID]
+    package let candidates: Set<NodeID>
     /// The highest ballot that any node has promised.
-    let latest: Ballot
+    package let latest: Ballot
     /// The catalogue in force; `nil` while a census is needed or under way.
-    let catalogue: ClusterID?
+    package let catalogue: ClusterID?
 
-    init(_ roster: Roster) {
+    package init(_ roster: Roster) {
         fleets = roster.fleets.sorted()
         electorate = roster.nodes.filter(\.mark.mayHaveServers).map(\.id)
         unforgotten = roster.nodes.filter { $0.mark != .forgotten }.map(\.id)
+        candidates = roster.candidates
         electorateHash =
             electorate.flatMap { [$0.high, $0.low] }.reduce(0) { hash, word in
                 var generator = SplitMix64(seed: hash ^ word)

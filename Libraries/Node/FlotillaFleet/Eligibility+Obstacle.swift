@@ -1,0 +1,59 @@
+import FlotillaWire
+
+extension Eligibility {
+    /// Why a node may not take a member.
+    package enum Obstacle: Equatable, Sendable {
+        case candidate
+        case marked(NodeMark)
+        case lacksLevel(FormatLevel)
+        case awaitsLevel(FormatLevel)
+        case oldMachine(String, needed: MachineVersion, highest: MachineVersion)
+        case lacksMachine(String, MachineVersion)
+        case awaitsMachine(String)
+        case namesake
+        case lacks(Resource)
+        case full
+
+        /// Whether the obstacle normally disappears within moments on a disk that has just replaced another disk.
+        var isTransient: Bool {
+            switch self {
+            case .candidate, .awaitsLevel, .awaitsMachine, .full: true
+            default: false
+            }
+        }
+
+        package func error(on node: NodeName) -> FlotillaError {
+            switch self {
+            // Clients repeat a request after this code, at another node if possible.
+            case .awaitsLevel: FlotillaError(.unreachable, reason(on: node))
+            case .lacksLevel, .oldMachine: FlotillaError(.clusterChangeNotPermitted, reason(on: node))
+            default: FlotillaError(.refused, reason(on: node))
+            }
+        }
+
+        package func reason(on node: NodeName) -> String {
+            switch self {
+            case .candidate:
+                "node \(node) is running without the data directory that the fleet expects (mount that directory, or "
+                    + "run: flotilla node rebuild \(node))"
+            case .marked(let mark):
+                "node \(node) is \(mark), and does not accept new members"
+                    + (mark <= .empty ? " (undo that with: flotilla node decommission \(node) --cancel)" : "")
+            case .lacksLevel(let level):
+                "the cluster has format level \(level), which node \(node) lacks: upgrade all nodes, and finish the "
+                    + "upgrade (flotilla upgrade finish)"
+            case .awaitsLevel(let level): "node \(node) has not switched to format level \(level) yet"
+            case .oldMachine(let name, let needed, let highest):
+                "the cluster runs version \(needed) of the state machine \(name), and node \(node) has only version "
+                    + "\(highest): upgrade that node first"
+            case .lacksMachine(let name, let version):
+                "node \(node) lacks version \(version) of the state machine \(name)"
+            case .awaitsMachine(let name): "node \(node) has not reported the state machine \(name)"
+            case .namesake: "node \(node) already has another cluster of this name"
+            case .lacks(.memory): "node \(node) has too little memory for the member (memory-max-bytes)"
+            case .lacks(.disk): "node \(node) has too little disk space for the member"
+            case .full: "node \(node) has no memory or write-ahead log space for more log entries"
+            }
+        }
+    }
+}

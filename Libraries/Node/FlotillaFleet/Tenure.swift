@@ -1,0 +1,146 @@
+import FlotillaConsensus
+import FlotillaWire
+
+/// What a leader remembers during one term in order to heal its cluster.
+package struct Tenure {
+    /// What a plan was made from.
+    package struct Basis: Equatable {
+        private let fleet: Int
+        private let configuration: LogIndex
+
+        package init(fleet: Int, configuration: LogIndex) {
+            self.fleet = fleet
+            self.configuration = configuration
+        }
+    }
+
+    /// The state of the copy to a new member.
+    package enum Progress {
+        /// The copy makes progress as long as this number exceeds all earlier numbers.
+        case reached(UInt64)
+        /// The position is not expected to rise now, for example while a snapshot is installed.
+        case waiting
+        case hindered(reason: String)
+    }
+
+    private struct Copy {
+        var furthest: UInt64 = 0
+        var deadline: Instant
+        var trouble = ""
+        var isRefused = false
+        var mayUseReserve = true
+    }
+
+    /// How long a node gets no further member after a copy has stalled there, as a multiple of `patience`.
+    private static let backOff = 10
+
+    package let term: Term
+    private let since: Instant
+    /// How long a new member may make no progress, and how long a new leader is left alone.
+    private let patience: Duration
+    private var isChosen = false
+    private var settled: Basis?
+    private var copies: [ServerUID: Copy] = [:]
+    private var avoided: [NodeID: (reason: String, until: Instant)] = [:]
+    private var declinedUntil: [ServerUID: Instant] = [:]
+    private var blockage: String?
+    private var cancellation: (text: String, until: Instant)?
+
+    package init(term: Term, patience: Duration, now: Instant) {
+        self.term = term
+        self.patience = patience
+        since = now
+    }
+
+    // MARK: Plans
+
+    /// Whether planning again would find nothing to do.
+    package func isSettled(on basis: Basis) -> Bool { settled == basis }
+
+    /// Notes that there is nothing to do, unless the plan can change with time or with free capacity alone.
+    package mutating func settle(on basis: Basis, at now: Instant) {
+        guard blockage == nil, copies.isEmpty, avoidedNodes(at: now).isEmpty, declining(at: now).isEmpty else { return }
+        settled = basis
+        (avoided, declinedUntil) = ([:], [:])
+    }
+
+    package mutating func note(_ decision: Planner.Decision) {
+        blockage = if case .blocked(let reason) = decision { reason } else { nil }
+    }
+
+    /// Why the latest copy was cancelled, or why no node accepts the next step.
+    package func obstacle(at now: Instant) -> String? {
+        cancellation.flatMap { now < $0.until ? $0.text : nil } ?? blockage
+    }
+
+    // MARK: Leadership
+
+    /// An operator has chosen this leader, so it is not balanced away.
+    package mutating func choose() { isChosen = true }
+
+    /// From when on it may be balanced away; `nil` for never.
+    package var balancingBegins: Instant? { isChosen ? nil : since + patience }
+
+    /// Records whether a member could lead. A member that can't is passed over for a while.
+    package mutating func note(_ member: ServerUID, canLead: Bool, at now: Instant) {
+        declinedUntil[member] = canLead ? nil : now + patience
+    }
+
+    package func declining(at now: Instant) -> Set<ServerUID> { Set(declinedUntil.filter { now < $0.value }.keys) }
+
+    // MARK: New members
+
+    /// Records that this leader has added a member.
+    package mutating func beginCopy(to member: ServerUID, mayUseReserve: Bool, at now: Instant) {
+        copies[member] = Copy(deadline: now + patience, mayUseReserve: mayUseReserve)
+        cancellation = nil
+    }
+
+    package func mayUseReserve(_ member: ServerUID) -> Bool { copies[member]?.mayUseReserve ?? true }
+
+    /// Takes all new members of the cluster.
+    package mutating func observe(_ newcomers: [(member: Member, progress: Progress)], at now: Instant) {
+        let earlier = exchange(&copies, with: [:])
+        for (member, progress) in newcomers {
+            var copy = earlier[member.uid] ?? Copy(deadline: now + patience)
+            switch progress {
+            case .reached(let position) where position > copy.furthest:
+                (copy.furthest, copy.deadline, copy.isRefused) = (position, now + patience, false)
+            case _ where copy.isRefused: break
+            case .waiting: copy.deadline = now + patience
+            case .reached: copy.trouble = "\(member.id) makes no progress"
+            case .hindered(let reason): copy.trouble = reason
+            }
+            copies[member.uid] = copy
+        }
+    }
+
+    /// The node of a new member has refused to host it, so its copy counts as stalled immediately.
+    package mutating func noteRefusal(of member: ServerUID, reason: String, at now: Instant) {
+        copies[member] = Copy(deadline: now, trouble: reason, isRefused: true, mayUseReserve: mayUseReserve(member))
+    }
+
+    /// The new members whose copies should be cancelled, with the reasons.
+    package func stalled(at now: Instant) -> [ServerUID: String] {
+        copies.filter { $0.value.deadline <= now && !$0.value.trouble.isEmpty }.mapValues(\.trouble)
+    }
+
+    /// Records that the leader has removed a stalled member.
+    package mutating func cancelCopy(to member: Member, isNodeUp: Bool, at now: Instant) {
+        guard let copy = copies.removeValue(forKey: member.uid) else { return }
+        let text = "the copy to \(member.id.node) was cancelled, because \(copy.trouble)"
+        cancellation = (text, now + patience)
+        // A refused attempt has copied nothing, so it is cheap to repeat.
+        if isNodeUp { avoided[member.nodeID] = (text, now + patience * (copy.isRefused ? 1 : Self.backOff)) }
+    }
+
+    /// Passes over a node to which a step could not be begun.
+    package mutating func avoid(_ node: NodeID, reason: String, at now: Instant) {
+        avoided[node] = (reason, now + patience)
+    }
+
+    /// The nodes that get no member for now, with the reasons.
+    package func avoidedNodes(at now: Instant) -> [NodeID: String] {
+        avoided.filter { now < $0.value.until }.mapValues(\.reason)
+    }
+}

@@ -1,0 +1,27 @@
+import FlotillaConsensus
+import FlotillaFleet
+import FlotillaWire
+
+/// Requests that would create the first cluster of an empty node wait until `NodeAdmission.Founding` allows that.
+extension Kernel {
+    /// Why this node creates no cluster yet; `nil` if it does.
+    var obstacleToFounding: String? {
+        founding.obstacle(with: roster, at: now).map {
+            "node \(identity.name) can't create a cluster yet, because \($0)"
+        }
+    }
+
+    /// Serves a request now, or as soon as this node has joined a fleet or may found one.
+    func whenFleetIsKnown(_ ticket: RequestTicket, _ serve: @escaping (Kernel) -> Void) {
+        guard obstacleToFounding != nil else { return serve(self) }
+        wait(ticket, for: serve, in: &foundingWaiters)
+    }
+
+    func checkFoundingWaiters() {
+        guard !foundingWaiters.isEmpty else { return }
+        if let obstacle = obstacleToFounding {
+            return respond(.error(FlotillaError(.clusterNotFormed, obstacle)), to: foundingWaiters.takeExpired(at: now))
+        }
+        for (ticket, serve) in foundingWaiters.takeAll() where links[ticket.link] != nil { serve(self) }
+    }
+}

@@ -1,0 +1,24 @@
+import NIOCore
+
+/// Announces a group of optional fields at the end of a message. Unlike the flag of `WireReader.hasAddedFields`, a tag may
+/// follow other optional fields that are absent. Releases before 0.5 ignore a tag and everything after it.
+enum FieldTag: UInt8 {
+    case histories = 0x10
+    case invitation = 0x11
+    case room = 0x12
+    case obstacles = 0x13
+}
+
+extension ByteBuffer {
+    mutating func write(_ tag: FieldTag) { writeLittle(tag.rawValue) }
+}
+
+extension WireReader {
+    /// Reads the next byte if it is this tag.
+    mutating func take(_ tag: FieldTag) -> Bool {
+        var rest = self
+        guard remaining > 0, (try? rest.integer(as: UInt8.self)) == tag.rawValue else { return false }
+        self = rest
+        return true
+    }
+}

@@ -1,0 +1,34 @@
+import NIOCore
+
+/// Identifies the history that a shrink has begun. Survivors that are shrunk separately keep the same cluster ID and often
+/// have the same terms, so only this random number distinguishes their logs. It needs `FormatLevel.histories`.
+package struct HistoryID: Hashable, Sendable {
+    package let rawValue: UInt64
+
+    /// Returns `nil` for zero, which is the encoding of a missing identity.
+    package init?(rawValue: UInt64) {
+        guard rawValue != 0 else { return nil }
+        self.rawValue = rawValue
+    }
+
+    package init(using generator: inout some RandomNumberGenerator) { rawValue = max(1, generator.next()) }
+}
+
+extension ByteBuffer {
+    /// Appends the histories of the elements of a preceding list. Appends nothing if no element has a history.
+    mutating func writeHistories(_ histories: [HistoryID?]) {
+        guard histories.contains(where: { $0 != nil }) else { return }
+        write(.histories)
+        for history in histories { writeLittle(history?.rawValue ?? 0) }
+    }
+}
+
+extension WireReader {
+    /// Reads what `writeHistories` has appended, and stores it in the elements.
+    mutating func readHistories<Element>(
+        of elements: inout [Element], _ history: WritableKeyPath<Element, HistoryID?>
+    ) throws(WireError) {
+        guard take(.histories) else { return }
+        for index in elements.indices { elements[index][keyPath: history] = HistoryID(rawValue: try integer()) }
+    }
+}

@@ -1,0 +1,117 @@
+import FlotillaClient
+import FlotillaMachines
+import FlotillaWire
+
+/// Moves in clusters whose upgrade is not finished. Below `FormatLevel.moves`, the command takes each step itself. Below
+/// `FormatLevel.histories`, the leader may be of a release that never cancels a stalled move, so the command cancels it.
+extension MemberMover {
+    /// Throws if the open move is stuck, and cancels it if it is the move of `old`.
+    func cancelIfStuck(_ old: ServerUID, new: Member, in list: MemberList, _ watch: inout NewMemberWatch) async throws {
+        guard list.configuration.formatLevel < .histories, let trouble = try await watch.trouble(of: new, in: list)
+        else {
+            return
+        }
+        guard list.configuration.move?.old == old else {
+            throw FlotillaError(.refused, "another move is stuck: \(trouble)")
+        }
+        try await cluster.cancelMove(of: old)
+        throw FlotillaError(.refused, "the move was cancelled: \(trouble)")
+    }
+
+    /// Adds the new member and then removes the old one, for clusters whose log can't record a move. An interruption
+    /// leaves one member too many.
+    func moveStepByStep(_ old: Member, _ members: ClusterConfiguration) async throws -> MemberMove {
+        let target = try target(members, [:])
+        let added: MemberChanged
+        do {
+            added = try await cluster.addMember(
+                on: target, role: old.role == .nonVoter ? .nonVoter : .promotable(target: .zero))
+        } catch let error as FlotillaError where error.code == .outcomeUnknown {
+            throw FlotillaError(
+                .refused,
+                "\(name)@\(target) may have been added; if so, remove either it or the old member: \(error.message)")
+        }
+        do {
+            try await awaitCatchUp(of: added)
+            if try await cluster.leader() == old.id {
+                // If nobody can take over now, the leader removes itself, and the others elect another one.
+                do { try await cluster.transferLeadership(to: target) } catch is FlotillaError {}
+            }
+            if isSourceUp { try await client.leaveAndDelete(old.id) } else { try await cluster.removeMember(old.id) }
+        } catch let error as FlotillaError {
+            throw FlotillaError(
+                .refused,
+                "\(name)@\(target) was added, and \(old.id) may still be a member; remove one: \(error.message)")
+        }
+        return MemberMove(cluster: name, from: from, to: target)
+    }
+
+    /// Waits until a new member has its role and has applied its own entry.
+    private func awaitCatchUp(of added: MemberChanged) async throws {
+        var watch = NewMemberWatch(client: client, patience: Self.patience)
+        while true {
+            let list = try await cluster.members()
+            guard let new = list.configuration.member(added.member) else {
+                throw FlotillaError(.unknownMember, "the new member was removed")
+            }
+            if new.isVoter || new.role == .nonVoter, let server = try await watch.server(new), server.state != "halted",
+                server["applied_index"] ?? 0 >= added.index.rawValue
+            {
+                return
+            }
+            if let trouble = try await watch.trouble(of: new, in: list) { throw FlotillaError(.refused, trouble) }
+            try await Task.sleep(for: .milliseconds(200))
+        }
+    }
+}
+
+/// Checks whether the new member of a move makes progress. A copy may take hours, so a timeout alone would not do.
+struct NewMemberWatch {
+    let client: FlotillaClient
+    /// The interval at which the member's node is asked.
+    let patience: Duration
+    private var member: ServerUID?
+    private var nextCheck = ContinuousClock.now
+    /// How many checks have found the member to be a caught-up voter while the move was still open.
+    private var checksWithVote = 0
+
+    init(client: FlotillaClient, patience: Duration) {
+        self.client = client
+        self.patience = patience
+    }
+
+    /// The member's server, as its node shows it; `nil` if it has none.
+    func server(_ new: Member) async throws -> NodeOverview.Server? {
+        Self.server(new, in: try await client.overview(of: new.id.node))
+    }
+
+    private static func server(_ new: Member, in overview: NodeOverview) -> NodeOverview.Server? {
+        overview.servers.first { $0.uid == new.uid && $0.state != "lost" }
+    }
+
+    /// Returns why the move is stuck; `nil` while it may still finish.
+    mutating func trouble(of new: Member, in list: MemberList) async throws -> String? {
+        if member != new.uid { (member, nextCheck, checksWithVote) = (new.uid, .now + patience, 0) }
+        guard nextCheck <= .now else { return nil }
+        nextCheck = .now + patience
+        let node = new.id.node
+        let overview: NodeOverview
+        do { overview = try await client.overview(of: node) } catch let error as FlotillaError {
+            return "node \(node) does not respond: \(error.message)"
+        }
+        if overview.values.contains(NamedValue("wal_disk_full", 1)) { return "the disk of node \(node) is full" }
+        guard let found = Self.server(new, in: overview) else {
+            return "node \(node) has not started the new member; check the node's log output"
+        }
+        if found.state == "halted" || found.state == "stopped" { return "\(new.id) is \(found.state) \(found.note)" }
+        // If the leader is silent, the next request for the members fails or finds another one.
+        let leader = try? await client.overview(of: list.leader.node).servers.first { $0.id == list.leader }
+        if let leader, leader.state == "halted" { return "the leader \(leader.id) is halted: \(leader.note)" }
+        if let place = list.configuration.members.firstIndex(of: new), !list.isUp.isEmpty, !list.isUp[place] {
+            return "the leader can't reach node \(node)"
+        }
+        guard new.isVoter, found["applied_index"] ?? 0 >= found["commit_index"] ?? 0 else { return nil }
+        checksWithVote += 1
+        return checksWithVote < 3 ? nil : "too few members are up to remove the old member safely"
+    }
+}

@@ -1,0 +1,56 @@
+import FlotillaConsensus
+import FlotillaFleet
+import FlotillaWire
+import Testing
+
+@Suite struct EligibilityTests {
+    private let plain: Eligibility.Node
+    private let space = Room.Space(freeBytes: 100, bytesWithReserve: 140, smallBytes: 1)
+
+    init() throws { plain = Eligibility.Node(name: try NodeName("n1")) }
+
+    @Test(arguments: [Eligibility.Resource.memory, .disk])
+    func `a member fits, uses up to half of the reserve, or is refused`(resource: Eligibility.Resource) {
+        var node = plain
+        (node.room.memory, node.room.disk) = (space, space)
+        let verdicts = [92, 93, 120, 121].map { bytes in
+            let size = MemberSize(
+                memoryBytes: resource == .memory ? bytes : 0, diskBytes: resource == .disk ? bytes : 0)
+            return Eligibility(for: .healing, size: size).verdict(on: node)
+        }
+        #expect(verdicts == [.fits, .usesReserve(resource), .usesReserve(resource), .refused(.lacks(resource))])
+    }
+
+    @Test func `a copy under way counts until it is measured, or has long had no leader`() {
+        var reservations = Reservations(patience: .seconds(60))
+        let size = MemberSize(memoryBytes: 50, diskBytes: 0)
+        reservations.add(size, for: ServerUID(high: 1, low: 1), at: at(0))
+        var node = plain
+        (node.room.memory, node.reserved) = (space, reservations.outstanding)
+        #expect(
+            Eligibility(for: .addition, size: size, mayUseReserve: false).verdict(on: node) == .refused(.lacks(.memory))
+        )
+        let outstanding = [(100, true), (159, false), (160, false)].map { second, hasLeader in
+            reservations.update(at: at(second)) { _ in (MemberSize(memoryBytes: 20, diskBytes: 5), hasLeader) }
+            return reservations.outstanding.memoryBytes
+        }
+        #expect(outstanding == [30, 30, 0])
+    }
+
+    @Test func `each purpose has its requirements`() {
+        func obstacles(_ change: (inout Eligibility.Node) -> Void) -> [Eligibility.Obstacle?] {
+            var node = plain
+            change(&node)
+            return [Eligibility.Purpose.addition, .request, .healing].map {
+                Eligibility(for: $0, level: .healing, machine: ("kv", 1)).verdict(on: node).obstacle
+            }
+        }
+        #expect(obstacles { $0.isCandidate = true } == [nil, .candidate, .candidate])
+        #expect(obstacles { $0.hasNamesake = true } == [nil, .namesake, .namesake])
+        #expect(obstacles { $0.isFull = true } == [nil, nil, .full])
+        #expect(obstacles { $0.machines = ["tree": 0...1] } == [nil, .lacksMachine("kv", 1), .lacksMachine("kv", 1)])
+        #expect(obstacles { $0.machines = ["kv": 0...0] }[0] == .oldMachine("kv", needed: 1, highest: 0))
+        #expect(obstacles { $0.mark = .leaving }[0] == .marked(.leaving))
+        #expect(obstacles { $0.level = .moves }[0] == .lacksLevel(.healing))
+    }
+}

@@ -1,0 +1,73 @@
+import FlotillaConsensus
+import FlotillaFleet
+import FlotillaWire
+
+func at(_ seconds: Int) -> Instant { Instant(nanoseconds: 0) + .seconds(seconds) }
+
+/// A fleet and a cluster, and the planner's steps carried out on them.
+struct Scene {
+    var nodes: [NodeID: Planner.Node] = [:]
+    var cluster: Planner.Cluster
+
+    init(zones: String, on places: [Int], wanted: Int = 3, name: String = "c") throws {
+        cluster = Planner.Cluster(
+            name: try ClusterName(name), configuration: ClusterConfiguration(members: []), leader: .none)
+        for (number, zone) in zones.enumerated() {
+            nodes[Self.id(number)] = Planner.Node(name: try NodeName("n\(number)"), zone: "\(zone)", health: .stable)
+        }
+        for place in places { take(.add(try NodeName("n\(place)"))) }
+        cluster.configuration.intent = Intent(voters: wanted, isManaged: true)
+    }
+
+    static func id(_ number: Int) -> NodeID { NodeID(high: 1, low: UInt64(number)) }
+
+    /// All nodes that are up report these nodes as silent.
+    private(set) var dead: [NodeID] = []
+
+    mutating func kill(_ numbers: Int...) {
+        dead += numbers.map(Self.id)
+        for id in dead { nodes[id]?.health = .down }
+    }
+
+    var planner: Planner {
+        var watch = FleetWatch(stableAfter: .zero, deadAfter: .zero)
+        var report = NodeReport()
+        report.silent = watch.longSilent(among: dead, at: at(0))
+        for (id, node) in nodes where node.health > .down {
+            watch.cameUp(id, at: at(0))
+            watch.take(report, from: id, at: at(0))
+        }
+        return Planner(nodes, deaths: watch.deaths(at: at(0)))
+    }
+
+    /// The node that gets a member in the next step.
+    var target: String? {
+        switch decision {
+        case .take(.add(let node), _), .take(.move(_, let node), _): node.description
+        default: nil
+        }
+    }
+
+    var decision: Planner.Decision { planner.decide(for: cluster) }
+    var hosts: [Planner.Node] { cluster.configuration.voters.compactMap { nodes[$0.nodeID] } }
+    var crowding: Int { Dictionary(grouping: hosts, by: \.zone).values.reduce(0) { $0 + $1.count * $1.count } }
+    var distance: (Int, Int, Int) {
+        (
+            cluster.configuration.voters.count { dead.contains($0.nodeID) },
+            abs(hosts.count - cluster.configuration.wantedVoters), crowding
+        )
+    }
+
+    mutating func take(_ step: Planner.Step) {
+        switch step {
+        case .add(let name):
+            let id = nodes.first { $0.value.name == name }?.key ?? .none
+            cluster.configuration.members.append(
+                Member(
+                    id: ServerID(cluster: cluster.name, node: name), uid: ServerUID(high: 1, low: id.low), nodeID: id,
+                    address: NodeAddress(host: "h", port: 1)))
+        case .remove(let member): cluster.configuration = cluster.configuration.removing(member.uid)
+        case .move(let member, let name): for part in [Planner.Step.add(name), .remove(member)] { take(part) }
+        }
+    }
+}

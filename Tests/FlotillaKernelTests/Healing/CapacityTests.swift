@@ -1,0 +1,90 @@
+import FlotillaConsensus
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaKernel
+
+/// A counter that reports a megabyte of memory and of disk space for each unit.
+private struct Heavy: StateMachine {
+    private var sum: Int64 = 0
+
+    init(configuration: MachineConfiguration) {}
+
+    var estimatedMemoryBytes: Int? { Int(sum) << 20 }
+    var estimatedLiveBytes: Int? { Int(sum) << 20 }
+
+    mutating func apply(_ command: Counter.Command, at context: ApplyContext, effects: inout Effects) -> Int64 {
+        sum += command.amount
+        return sum
+    }
+
+    func answer(_ query: Nothing, at context: QueryContext) -> Int64 { sum }
+}
+
+@Suite("Healing on nodes with limited capacity")
+struct CapacityTests {
+    /// Each node has 128 MiB for states. The cluster "c" has 50 MiB on the first three nodes.
+    private func fleet(_ zones: String, heals: Bool = true) throws -> KernelFleet {
+        var machines = MachineRegistry()
+        machines.register(Heavy.self, as: "counter")
+        let fleet = try KernelFleet.healing(zones, machines: machines) {
+            ($0.memoryMaxBytes, $0.replaceAfter, $0.healsAutomatically) = (256 << 20, .seconds(2), heals)
+        }
+        try fill("c", 50, on: [1, 2, 3], in: fleet)
+        return fleet
+    }
+
+    private func fill(_ name: String, _ megabytes: Int64, on nodes: [Int], in fleet: KernelFleet) throws {
+        try fleet.create(name, size: nodes.count, on: nodes)
+        let leader = try #require(fleet.leader(of: name))
+        let command = RoomRig.encoded(Counter.Command(amount: megabytes))
+        _ = fleet.client(of: fleet[leader]).submit([command], to: try #require(fleet.server(name, on: leader)).uid)
+        fleet.run(milliseconds: 300)
+    }
+
+    @Test(arguments: [4, 5], [90, 114 as Int64])
+    func `passes over a node whose memory the member would fill`(tight: Int, megabytes: Int64) throws {
+        let fleet = try fleet("aaaaa")
+        try fill("other", megabytes, on: [tight], in: fleet)
+        fleet.kill(fleet[3])
+        #expect(fleet.run { fleet.voters() == [1, 2, 9 - tight] })
+    }
+
+    @Test func `reports the missing resource, leaves the node ready, and continues once there is capacity`() throws {
+        let fleet = try fleet("aaaa")
+        fleet[4].kernel.measured(SystemReading(disk: (1 << 30, 100 << 20)))
+        fleet.kill(fleet[3])
+        let reason = "2 of 3 voters; node n3 is dead, and node n4 has too little disk space for the member"
+        #expect(fleet.run { fleet.summary()?.shortage == reason } && fleet.obstacle(of: 4) == nil)
+        fleet.run(milliseconds: 3_000)
+        fleet[4].kernel.measured(SystemReading(disk: (1 << 30, 900 << 20)))
+        #expect(fleet.run { fleet.voters() == [1, 2, 4] })
+    }
+
+    @Test func `refuses the second of two moves that do not fit together, also with auto-heal off`() throws {
+        let fleet = try fleet("aaaa", heals: false)
+        try fill("d", 50, on: [1, 2, 3], in: fleet)
+        try fill("other", 60, on: [4], in: fleet)
+        for name in ["d", "c"] {
+            let (leader, old) = (try #require(fleet.server(name, on: 1)), try #require(fleet.server(name, on: 3)))
+            _ = try fleet[1].kernel.moveMember(old.uid, to: fleet[4].name, by: leader)
+        }
+        #expect(
+            fleet.run { fleet.summary()?.obstacle.contains("cancelled, because node n4 has too little memory") == true }
+        )
+        #expect(fleet.run { fleet.voters(of: "d") == [1, 2, 4] && fleet.members()?.move == nil })
+        #expect(fleet.voters() == [1, 2, 3])
+    }
+
+    @Test func `moves a member that does not fit on the replacement of its node`() throws {
+        let fleet = try fleet("aaaa")
+        fleet.configuration.memoryMaxBytes = 64 << 20
+        try fleet.replaceDisk(3)
+        #expect(fleet.ask(.rebuildNode(fleet[3].name), at: 1) == .done)
+        #expect(fleet.run { fleet.voters() == [1, 2, 4] } && fleet.obstacle(of: 3) == nil)
+    }
+}
