@@ -130,6 +130,7 @@ final class FaultInjector {
             return ""
         case .lateLink, .lateFiles, .refusedReads, .fullMoments, .fullServers, .restlessness, .absentMachine, .oldCode:
             return applyLastingFault(planned)
+        case .fleet: return nil
         case .slowDisk, .stalledDisk, .fullDisk, .failedSync, .failedWrite, .failedRead, .rot, .wipe:
             return applyToDisk(planned)
         case .transfer, .election, .addMember, .removeMember, .moveMember: return operate(planned.fault)

@@ -143,7 +143,10 @@ package final class World {
     package func run() -> Violation? {
         defer { finish() }
         if plan.options.heals {
-            return runHealing(plan.options.trials[0]) ? violation : late("stand the trial, \(failedStep)")
+            let trial = plan.options.trials[0]
+            report.count("trial: \(trial)")
+            let isPassed = trial.kind == .healing ? runHealing(trial) : FleetScenario(self).run()
+            return isPassed ? violation : late("stand the trial, \(failedStep)")
         }
         begin()
         if plan.options.startsCalmly, !awaitStart() { return late("start") }

@@ -3,13 +3,21 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// Checks the rules of a healing fleet that hold at each step. No operator changes members or has fleets meet in its world.
+/// Checks the rules of a healing fleet that hold at each step.
 struct HealingRules {
     /// The clusters whose creation was acknowledged, and which nobody has deleted.
     var names: [ClusterName: ClusterID] = [:]
     /// Counts the changes of leaders and of their configurations.
     private(set) var changes = 0
     private var leaders: [ServerUID: (term: Term, configuration: ClusterConfiguration)] = [:]
+    /// All servers that a leader of each cluster has counted as members.
+    private(set) var everMembers: [ClusterID: Set<ServerUID>] = [:]
+    /// The new members of the moves that an operator has requested.
+    private var permitted: Set<ServerUID> = []
+    /// Further checks in a world with random faults.
+    var oracle: FleetOracle?
+
+    mutating func permitMove(to member: ServerUID) { permitted.insert(member) }
 
     /// Checks a node after each of its turns.
     func check(_ kernel: Kernel) throws(Violation) {
@@ -28,9 +36,11 @@ struct HealingRules {
             throw Violation(.uniqueName, "\(id) leads a second cluster of its name")
         }
         try checkFailures(of: after, id)
+        everMembers[server.creation.clusterID, default: []].formUnion(after.members.map(\.uid))
         guard let (term, before) = leaders.updateValue((server.core.term, after), forKey: server.uid),
-            term == server.core.term
-        else { return }
+            term == server.core.term, permitted.isDisjoint(with: [before, after].compactMap(\.move?.new))
+        else { return try oracle?.check(leader: server, began: nil) ?? () }
+        try oracle?.check(leader: server, began: before.move == nil ? after.move : nil)
         guard before.isManaged || Set(before.members.map(\.id)) == Set(after.members.map(\.id)) else {
             throw Violation(.pinned, "\(id) is pinned, and goes to \(after.members.map(\.id.node)) by itself")
         }

@@ -41,6 +41,11 @@ package struct Violation: Error, Equatable, Sendable, CustomStringConvertible {
         case readiness = "a ready node has its votes"
         case firstVersion = "a new cluster runs the fleet's version"
         case freshNumbers = "no number is used twice"
+        case justifiedMove = "a move has a cause and spares reserves"
+        case candidateDisk = "a candidate disk does not act for its name"
+        case trueShortage = "a shortage is reported truthfully"
+        case ownHistory = "deletions and removals reach their history"
+        case oneFleet = "an empty node rejoins its fleet and becomes ready"
     }
 
     package var rule: Rule

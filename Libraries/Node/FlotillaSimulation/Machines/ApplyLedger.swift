@@ -60,7 +60,7 @@ package final class ApplyLedger: @unchecked Sendable {
                 + "\(lines[position].owner + 1) had there")
     }
 
-    /// Returns the state machines of a node, wrapped in `AuditedMachine`. Only `DivergingCounter` is not audited.
+    /// Returns the state machines of a node, wrapped in `AuditedMachine`. `DivergingCounter` and `Ballast` are not audited.
     ///
     /// - Parameters:
     ///   - highest: the newest version that the node has of any machine.
@@ -92,6 +92,7 @@ package final class ApplyLedger: @unchecked Sendable {
         watched.register(DivergingCounter.name) { [self] configuration in
             MachineHost(DivergingCounter(configuration, owner: owner, ledger: self))
         }
+        watched.register(Ballast.self, as: Ballast.name)
         return watched
     }
 }

@@ -113,6 +113,8 @@ package enum Fault: Equatable, Sendable {
     case absentMachine(cluster: Int, on: Int, for: UInt64)
     /// A node runs the oldest version of its state machines.
     case oldCode(Int, for: UInt64)
+    /// A fault that `FleetScenario` injects.
+    case fleet(FleetFault)
 
     /// What kind of fault it is, for counting.
     package var kind: String {
@@ -153,6 +155,7 @@ package enum Fault: Equatable, Sendable {
         case .restlessness: "restless leadership"
         case .absentMachine: "absent machine"
         case .oldCode: "old code"
+        case .fleet(let fault): fault.rawValue
         }
     }
 }

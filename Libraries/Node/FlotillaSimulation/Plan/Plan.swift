@@ -13,6 +13,10 @@ package struct Plan: Equatable, Sendable {
         self.seed = seed
         self.trial = trial
         options = WorldOptions(seed: seed, trial: trial)
+        guard options.trials.first?.kind != .fleetFaults else {
+            faults = FleetFault.draw(seed: seed)
+            return
+        }
         var drawer = FaultDrawer(seed: seed, options: options)
         faults = options.isForLoad || options.heals ? [] : drawer.draw()
         guard !faults.isEmpty else { return }

@@ -157,6 +157,7 @@ package struct WorldOptions: Equatable, Sendable {
         configuration.rebuildAfter = rebuildMilliseconds.map { .milliseconds($0) }
         configuration.keepsCatalogue = keepsCatalogue
         configuration.healsAutomatically = heals
+        configuration.awaitsFleet = heals
         if heals {
             configuration.stableAfter = .seconds(5)
             configuration.replaceAfter = .seconds(12)
@@ -232,8 +233,8 @@ extension WorldOptions {
         followerWindowEntries = random.pick([4, 64, 32_768])
         drawBudgets(seed: seed)
         drawStorage(seed: seed)
-        if Trial.isForHealing(seed: seed, only: trial) {
-            prepareForHealing(seed: seed)
+        if let kind = Trial.drawKindOfHealing(seed: seed, only: trial) {
+            prepareForHealing(kind, seed: seed)
             return
         }
         drawDiskLimits(seed: seed)
@@ -258,17 +259,17 @@ extension WorldOptions {
         if hasAccessFile, trial == nil { trials += Trial.drawForRights(seed: seed) }
     }
 
-    /// The healing trial makes its own clusters and faults.
-    private mutating func prepareForHealing(seed: UInt64) {
-        trials = [Trial(kind: .healing, seed: seed)]
-        nodes = 8
-        namesakes = [7: 2]
+    /// The trials of healing make their own clusters.
+    private mutating func prepareForHealing(_ kind: Trial.Kind, seed: UInt64) {
+        trials = [Trial(kind: kind, seed: seed)]
+        (nodes, namesakes) = kind == .healing ? (8, [7: 2]) : (10, [:])
         clusters = []
         clients = 0
         keepsCatalogue = true
         heals = true
         activeNanoseconds = 1_000
-        rebuildMilliseconds = rebuildMilliseconds.map { _ in 8_000 }
+        // Under random faults only the operator rebuilds nodes, so that the simulator knows which disks are current.
+        rebuildMilliseconds = kind == .healing ? rebuildMilliseconds.map { _ in 8_000 } : nil
         network.chaos = SimulatedNetwork.Settings().chaos
     }
 

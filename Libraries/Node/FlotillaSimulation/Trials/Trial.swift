@@ -61,6 +61,7 @@ package struct Trial: Equatable, Sendable {
         case fullMemory = "clusters fill the memory of unequal nodes, and delete data"
         case diskReserve = "clusters fill the disks, and delete data"
         case healing = "a fleet grows from one node, loses disks, nodes and zones, and heals by itself"
+        case fleetFaults = "a fleet of unequal nodes heals under random faults"
 
         /// The name of the kind on the command line.
         package var name: String { "\(self)" }
@@ -118,10 +119,11 @@ package struct Trial: Equatable, Sendable {
             .kind
     }
 
-    /// Draws whether a world is one for the healing trial.
-    static func isForHealing(seed: UInt64, only kind: Kind?) -> Bool {
+    /// Draws whether a world is one for a trial of healing.
+    static func drawKindOfHealing(seed: UInt64, only kind: Kind?) -> Kind? {
+        if let kind { return [.healing, .fleetFaults].contains(kind) ? kind : nil }
         var random = Randomness.of("trial of healing", seed: seed)
-        return kind.map { $0 == .healing } ?? random.chance(perMille: 60)
+        return draw(from: [.healing, .fleetFaults, .fleetFaults], perMille: 90, &random).first?.kind
     }
 
     /// Draws the basic trials of a seed. If `count` is 1, a little over half of all worlds get a trial. Worlds that are

@@ -16,7 +16,6 @@ extension World {
             computer.zone = "zone-\((computer.number == 7 ? 2 : computer.number) % 3)"
             computer.peers = computer.number == 7 ? Self.healingFleet : []
         }
-        report.count("trial: \(trial)")
         var random = Randomness.of("details", seed: trial.seed)
         let client = TrialClient(world: self)
         defer { client.close() }

@@ -45,6 +45,22 @@ extension World {
         }
     }
 
+    /// Writes off the earlier disks of wiped nodes. In a founded fleet, a node gets no new cluster before that.
+    func rebuildCandidates(among nodes: [Int], _ trialClient: TrialClient) {
+        func isCandidate(_ host: Int) -> Bool {
+            nodes.contains {
+                computers[$0].serving?.kernel?.roster.candidates.contains(computers[host].lastNodeID) == true
+            }
+        }
+        for host in nodes where isCandidate(host) {
+            report.count("candidates that an operator rebuilds")
+            _ = advance(for: Self.healLimit, every: 200_000_000) {
+                _ = answer(to: .rebuildNode(computers[host].name), of: host, by: trialClient)
+                return !isCandidate(host)
+            }
+        }
+    }
+
     /// Approves the format level that some nodes have, if other nodes can't adopt it by themselves. That happens when
     /// nobody knows any more which level a lost disk had offered.
     func finishBlockedUpgrade(at host: Int, _ trialClient: TrialClient) {

@@ -24,6 +24,7 @@ extension World {
         guard reached("connect all nodes", advance(for: Self.healLimit) { self.areConnected(nodes) }) else {
             return false
         }
+        rebuildCandidates(among: nodes, trialClient)
         finishBlockedUpgrade(at: nodes[0], trialClient)
         return switch trial.kind {
         case .refusedVoter: tryRefusedVoter(nodes, trialClient, &random)
@@ -82,7 +83,7 @@ extension World {
         case .queryFlood: tryQueryFlood(nodes, trialClient, &random)
         case .fullMemory: tryFullMemory(nodes, trialClient, &random)
         case .diskReserve: tryDiskReserve(nodes, trialClient, &random)
-        case .healing: reached("have a world of its own", false)
+        case .healing, .fleetFaults: reached("have a world of its own", false)
         case .churn: tryChurn(nodes, trialClient, &random)
         }
     }
