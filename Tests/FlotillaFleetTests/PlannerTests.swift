@@ -112,7 +112,7 @@ struct PlannerTests {
         scene.nodes[Scene.id(4)]?.name = try NodeName("n2")
         #expect(scene.target == nil && scene.planner.votersIfShort(scene.cluster.configuration) == 2)
         scene.nodes[Scene.id(2)]?.isReplaced = true
-        #expect(scene.decision == .wait(reason: "c@n2 is about to be rebuilt"))
+        #expect(scene.decision == .blocked(reason: "c@n2 is about to be rebuilt"))
         scene.cluster.verdicts[Scene.id(4)] = .refused(.lacks(.memory))
         #expect(scene.target == "n3")
     }

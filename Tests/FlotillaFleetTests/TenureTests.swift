@@ -24,17 +24,18 @@ import Testing
         var tenure = fresh
         for second in [0, 600] { tenure.observe([(member, .waiting)], at: at(second)) }
         #expect(tenure.stalled(at: at(600)).isEmpty)
-        tenure.noteRefusal(of: member.uid, reason: "no memory", at: at(601))
+        tenure.noteRefusal(of: member.uid, reason: "no memory", hasBegun: false, at: at(601))
         tenure.observe([(member, .waiting)], at: at(601))
         #expect(tenure.stalled(at: at(601)) == [member.uid: "no memory"])
     }
 
     @Test(arguments: [(Planner.Decision.rest, true), (.blocked(reason: "no memory"), false)])
-    func `a cluster that waits for capacity is never settled`(decision: Planner.Decision, isSettled: Bool) {
+    func `a cluster that waits for capacity is planned again after seconds`(decision: Planner.Decision, isSettled: Bool)
+    {
         var tenure = fresh
         let basis = Tenure.Basis(fleet: 1, configuration: .zero)
         tenure.note(decision)
         tenure.settle(on: basis, at: at(0))
-        #expect(tenure.isSettled(on: basis) == isSettled)
+        #expect([5, 6].map { tenure.isSettled(on: basis, at: at($0)) } == [true, isSettled])
     }
 }

@@ -49,6 +49,13 @@ struct HealingFramesTests {
         ends[1].history = history
         let deletion = PeerMessage.clustersDeleted(ends)
         try check(deletion, deletion.encodeBody) { try PeerMessage.decode(.clustersDeleted, body: $0) }
+        var summary = ServerSummary(
+            name: try ClusterName("c"), node: member.id.node, cluster: id, uid: uid, machine: "kv", state: .leading,
+            configuration: ClusterConfiguration(members: [member]))
+        summary.obstacle = level == .original ? "" : "no memory"
+        var page = ServerPage(servers: [summary])
+        page.isFromCandidate = true
+        try check(page)
         let strays = HealingMessage.strays([Stray(cluster: id, server: uid, term: Term(1), history: history)])
         try check(strays, strays.encodeBody, HealingMessage.decode)
     }

@@ -17,7 +17,7 @@ extension NodeAdmission {
         package mutating func noteRefusedClaim(by node: Hello.Node, at now: Instant) {
             reason =
                 "it has no data, and node \(node.name) at \(node.address) counts it as a node of an existing fleet. "
-                + "Add that node to the setting 'peers', or run: flotilla node meet"
+                + "To rejoin that fleet, add that node to the setting 'peers'"
             until = max(until, now + Self.claimLifetime)
         }
 

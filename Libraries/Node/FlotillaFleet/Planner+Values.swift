@@ -55,7 +55,7 @@ extension Planner {
     package enum Decision: Equatable, Sendable {
         case take(Step, reason: String)
         case wait(reason: String)
-        /// A step is due, but the nodes that could take the member refuse it.
+        /// A step is due, but no node accepts the member yet. That can change while the fleet and the cluster stay the same.
         case blocked(reason: String)
         /// The members are as they should be.
         case rest

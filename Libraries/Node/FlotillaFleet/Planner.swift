@@ -82,23 +82,25 @@ package struct Planner: Equatable, Sendable {
                 return (.blocked(reason: Eligibility.Obstacle.candidate.reason(on: node)), false)
             }
             guard let obstacle = cluster.verdicts[disk]?.obstacle else {
-                return (.wait(reason: "\(member.id) is about to be rebuilt"), false)
+                return (.blocked(reason: "\(member.id) is about to be rebuilt"), false)
             }
             reason = obstacle.reason(on: node)
             if obstacle.isTransient, !deaths.isDead(member.nodeID, for: cluster.configuration) {
-                return (.wait(reason: reason), false)
+                return (.blocked(reason: reason), false)
             }
         }
         guard cluster.configuration.isManaged else {
             return (.wait(reason: "\(reason), and the cluster is pinned (flotilla member move)"), false)
         }
-        let targets = targets(for: member, of: cluster).gaining(0, over: member)
+        let all = targets(for: member, of: cluster)
+        let targets = all.gaining(0, over: member)
         if let target = targets.bestForRepair { return (.take(.move(member, to: target), reason: reason), false) }
         if let target = targets.best(.up) {
             return (.blocked(reason: "\(reason), and node \(target) has not been up for long enough"), true)
         }
         if let refusals = targets.refusals { return (.blocked(reason: "\(reason), and \(refusals)"), false) }
-        return (.wait(reason: "\(reason), and no stable node can take its member without crowding a zone"), false)
+        let limit = all.best(.up) == nil ? "" : " without crowding a zone"
+        return (.wait(reason: "\(reason), and no stable node can take its member\(limit)"), false)
     }
 
     private func retire(_ member: Member, of cluster: Cluster) -> Decision {

@@ -57,7 +57,9 @@ struct Targets {
 
     /// Why nodes can't take the member without using a reserve; `nil` if no node has a reason.
     var refusals: String? {
-        let reasons = nodes.sorted { ($0.value.name, $0.key) < ($1.value.name, $1.key) }.compactMap { id, node in
+        let refusing = nodes.filter { cluster.verdicts[$0.key] ?? .fits != .fits || cluster.avoided[$0.key] != nil }
+        let shown = refusing.sorted { ($0.value.name, $0.key) < ($1.value.name, $1.key) }.prefix(Self.reasonsMax)
+        let reasons = shown.compactMap { id, node in
             switch cluster.verdicts[id] ?? .fits {
             case .refused(let obstacle): obstacle.reason(on: node.name)
             case .usesReserve(let resource):
@@ -65,7 +67,7 @@ struct Targets {
             case .fits: cluster.avoided[id]
             }
         }
-        let rest = reasons.count > Self.reasonsMax ? " (and \(reasons.count - Self.reasonsMax) more)" : ""
-        return reasons.isEmpty ? nil : reasons.prefix(Self.reasonsMax).joined(separator: "; ") + rest
+        let rest = refusing.count > shown.count ? " (and \(refusing.count - shown.count) more)" : ""
+        return reasons.isEmpty ? nil : reasons.joined(separator: "; ") + rest
     }
 }

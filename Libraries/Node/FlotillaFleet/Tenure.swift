@@ -28,6 +28,8 @@ package struct Tenure {
         var deadline: Instant
         var trouble = ""
         var isRefused = false
+        /// An attempt that has copied nothing is cheap to repeat.
+        var hasBegun = true
         var mayUseReserve = true
     }
 
@@ -39,7 +41,7 @@ package struct Tenure {
     /// How long a new member may make no progress, and how long a new leader is left alone.
     private let patience: Duration
     private var isChosen = false
-    private var settled: Basis?
+    private var settled: (basis: Basis, until: Instant?)?
     private var copies: [ServerUID: Copy] = [:]
     private var avoided: [NodeID: (reason: String, until: Instant)] = [:]
     private var declinedUntil: [ServerUID: Instant] = [:]
@@ -55,13 +57,16 @@ package struct Tenure {
     // MARK: Plans
 
     /// Whether planning again would find nothing to do.
-    package func isSettled(on basis: Basis) -> Bool { settled == basis }
+    package func isSettled(on basis: Basis, at now: Instant) -> Bool {
+        settled?.basis == basis && settled?.until.map { now < $0 } != false
+    }
 
-    /// Notes that there is nothing to do, unless the plan can change with time or with free capacity alone.
+    /// Notes that there is nothing to do. If time or free capacity alone can change the plan, that holds for seconds only.
     package mutating func settle(on basis: Basis, at now: Instant) {
-        guard blockage == nil, copies.isEmpty, avoidedNodes(at: now).isEmpty, declining(at: now).isEmpty else { return }
-        settled = basis
-        (avoided, declinedUntil) = ([:], [:])
+        guard copies.isEmpty else { return }
+        avoided = avoided.filter { now < $0.value.until }
+        declinedUntil = declinedUntil.filter { now < $0.value }
+        settled = (basis, blockage == nil && avoided.isEmpty && declinedUntil.isEmpty ? nil : now + patience / 10)
     }
 
     package mutating func note(_ decision: Planner.Decision) {
@@ -105,7 +110,7 @@ package struct Tenure {
             var copy = earlier[member.uid] ?? Copy(deadline: now + patience)
             switch progress {
             case .reached(let position) where position > copy.furthest:
-                (copy.furthest, copy.deadline, copy.isRefused) = (position, now + patience, false)
+                (copy.furthest, copy.deadline, copy.isRefused, copy.hasBegun) = (position, now + patience, false, true)
             case _ where copy.isRefused: break
             case .waiting: copy.deadline = now + patience
             case .reached: copy.trouble = "\(member.id) makes no progress"
@@ -115,9 +120,11 @@ package struct Tenure {
         }
     }
 
-    /// The node of a new member has refused to host it, so its copy counts as stalled immediately.
-    package mutating func noteRefusal(of member: ServerUID, reason: String, at now: Instant) {
-        copies[member] = Copy(deadline: now, trouble: reason, isRefused: true, mayUseReserve: mayUseReserve(member))
+    /// The node of a new member has refused it or its snapshot, so the copy counts as stalled immediately.
+    package mutating func noteRefusal(of member: ServerUID, reason: String, hasBegun: Bool, at now: Instant) {
+        var copy = copies[member] ?? Copy(deadline: now)
+        (copy.deadline, copy.trouble, copy.isRefused, copy.hasBegun) = (now, reason, true, hasBegun)
+        copies[member] = copy
     }
 
     /// The new members whose copies should be cancelled, with the reasons.
@@ -130,8 +137,7 @@ package struct Tenure {
         guard let copy = copies.removeValue(forKey: member.uid) else { return }
         let text = "the copy to \(member.id.node) was cancelled, because \(copy.trouble)"
         cancellation = (text, now + patience)
-        // A refused attempt has copied nothing, so it is cheap to repeat.
-        if isNodeUp { avoided[member.nodeID] = (text, now + patience * (copy.isRefused ? 1 : Self.backOff)) }
+        if isNodeUp { avoided[member.nodeID] = (text, now + patience * (copy.hasBegun ? Self.backOff : 1)) }
     }
 
     /// Passes over a node to which a step could not be begun.

@@ -145,7 +145,7 @@ extension Kernel {
             NamedValue("intended_voters", UInt64(server.core.configuration.intendedVoters)),
             NamedValue("wanted_voters", UInt64(server.core.configuration.wantedVoters)),
             NamedValue("managed", server.core.configuration.isManaged ? 1 : 0),
-            NamedValue("short", shortage(of: server) == nil ? 0 : 1),
+            NamedValue("short", isShort(server) ? 1 : 0),
             NamedValue("open_moves", server.hasOpenMove ? 1 : 0),
             NamedValue("format_level", UInt64(server.core.configuration.formatLevel.rawValue)),
             NamedValue("members_differ", knownDifference(of: server) == nil ? 0 : 1),

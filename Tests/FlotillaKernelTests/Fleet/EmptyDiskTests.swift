@@ -67,6 +67,18 @@ struct EmptyDiskTests {
         #expect(try fleet.changeMembers(.add(on: fleet[4].name, .voter))?.changed != nil && fleet.voters().contains(4))
     }
 
+    @Test func `leave a member that is reported if the mounted disk refuses it`() throws {
+        let fleet = try KernelFleet.healing("aaa")
+        try fleet.create("d")
+        let disk = fleet[3].id
+        try fleet.replaceDisk(3)
+        try fleet.start("c", on: [1, 2, 3])
+        fleet.ask(.fleet(.markNode(disk, .leaving, count: 0)), at: 1)
+        fleet.kill(fleet[3])
+        try fleet.restart(fleet[3], as: disk)
+        #expect(fleet.run { fleet.summary()?.obstacle.hasPrefix("c@n3 is not running: node n3 is leaving") == true })
+    }
+
     @Test func `are rebuilt although an earlier empty disk ranks higher`() throws {
         let fleet = try KernelFleet.healing("aaa")
         try fleet.create()

@@ -49,7 +49,7 @@ struct HealingTests {
         let fleet = try KernelFleet.healing("aaaa") { $0.replaceAfter = .seconds(2) }
         try fleet.create(on: [1, 2, 3])
         fleet.run(milliseconds: 3_000)
-        let followers = [1, 2, 3].filter { $0 != fleet.leader(of: "c") }
+        let followers: [Int] = [1, 2, 3].filter { $0 != fleet.leader(of: "c") }
         fleet.cut(fleet[followers[0]], fleet[followers[1]])
         fleet.run(milliseconds: 6_000)
         #expect(fleet.steps == [])

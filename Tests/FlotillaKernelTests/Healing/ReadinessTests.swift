@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 import Testing

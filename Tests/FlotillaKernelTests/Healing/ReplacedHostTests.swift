@@ -11,7 +11,7 @@ import Testing
 @Suite("Fleets with replaced or unreachable hosts")
 struct ReplacedHostTests {
     @Test func `heal until none of the first hosts is left, and so does the catalogue`() throws {
-        let fleet = try KernelFleet.healing("aaa") { $0.replaceAfter = .seconds(3) }
+        let fleet = try KernelFleet.healing("aaa") { ($0.replaceAfter, $0.zone) = (.seconds(3), "a") }
         try fleet.create()
         for old in 1...3 {
             fleet.kill(fleet[old])

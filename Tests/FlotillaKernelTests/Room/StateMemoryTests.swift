@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -86,9 +87,10 @@ import Testing
         try rig.fleet.start("c", machine: "queue", on: [1, 2])
         for fits in [true, false] {
             try await rig.enqueue(4, to: "c")
-            let refusal = rig.fleet[1].kernel.refusalOfMember(
-                of: try rig.server("c", on: 1), on: rig.fleet[3].id, named: rig.fleet[3].name)
-            #expect(refusal?.message == (fits ? nil : "c does not fit into memory-max-bytes of n3"))
+            let kernel = rig.fleet[1].kernel
+            let verdict = kernel.eligibility(for: .addition, in: try rig.server("c", on: 1))
+                .verdict(on: kernel.facts(about: rig.fleet[3].id, named: rig.fleet[3].name))
+            #expect(verdict.obstacle == (fits ? nil : .lacks(.memory)))
         }
     }
 }

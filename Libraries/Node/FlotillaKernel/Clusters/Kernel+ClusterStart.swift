@@ -241,7 +241,9 @@ extension Kernel {
         for member in server.members where member.peer === peer {
             memberWasRefused(member.uid, of: server, refusal)
             // Other refusals may pass, for example once an old member on that node has learnt of its removal.
-            if refusal.code == .refused { copyWasRefused(to: member.uid, of: server, reason: refusal.message) }
+            if refusal.code == .refused {
+                copyWasRefused(to: member.uid, of: server, reason: refusal.message, hasBegun: false)
+            }
         }
         // The other node knows that the start was given up, so what is left of the cluster here is deleted too.
         if refusal.code == .deleted { startWasGivenUp(reply.cluster, by: peer) }

@@ -9,7 +9,9 @@ extension Kernel {
         case .listServers(let name): list(for: ticket) { .fleet(.servers($0.servers(after: name))) }
         case .inspectCluster(let name, let cluster):
             let isDeleted = cluster.map { deletions.end(of: $0) != nil } ?? false
-            respond(.fleet(.servers(ServerPage(servers: servers(named: name), isDeleted: isDeleted))), to: ticket)
+            var page = ServerPage(servers: servers(named: name), isDeleted: isDeleted)
+            page.isFromCandidate = isCandidate(identity.id)
+            respond(.fleet(.servers(page)), to: ticket)
         case .readRoster: list(for: ticket) { .fleet(.roster($0.roster)) }
         case .markNode(let node, let mark, let count): markNode(node, mark, count: count, ticket)
         case .drainNode(let isDrained):

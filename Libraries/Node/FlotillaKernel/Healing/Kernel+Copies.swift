@@ -46,17 +46,26 @@ extension Kernel {
             }
             if applied < move.target { return .reached(move.target.rawValue + applied.rawValue) }
         }
+        if let transfer = server.storage.outgoing[member.uid] {
+            guard let file = transfer.file, !server.storage.damagedSnapshots.contains(file),
+                !transfer.awaitsFlush || !isDataDiskFull
+            else {
+                return server.storage.isWritingSnapshot && !isDataDiskFull
+                    ? .waiting : .hindered(reason: "the leader \(server.creation.id) has no snapshot that it can send")
+            }
+            return transfer.isRepeating ? .hindered(reason: "\(member.id) can't install the snapshot") : .waiting
+        }
         // On a slow link, a copy may wait for minutes behind other copies.
         let isQueued = peer.window.isWaiting(server.flow) || peer.fetches.isWaiting(server.flow)
         let awaitsSecondLearner = server.core.configuration.promotesInPairs && server.core.hasReachedTarget(member)
-        if server.storage.outgoing[member.uid] != nil || isQueued || awaitsSecondLearner { return .waiting }
+        if isQueued || awaitsSecondLearner { return .waiting }
         return .reached(follower.match.rawValue + (move?.applied?.rawValue ?? 0))
     }
 
     /// A node has no capacity for a member, or does not accept members.
-    func copyWasRefused(to member: ServerUID, of server: HostedServer, reason: String) {
+    func copyWasRefused(to member: ServerUID, of server: HostedServer, reason: String, hasBegun: Bool) {
         guard server.core.role == .leader, server.core.configuration.isNewcomer(member) else { return }
-        server.tenure?.noteRefusal(of: member, reason: reason, at: now)
+        server.tenure?.noteRefusal(of: member, reason: reason, hasBegun: hasBegun, at: now)
     }
 }
 

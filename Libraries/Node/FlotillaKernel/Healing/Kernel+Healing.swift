@@ -11,7 +11,7 @@ extension Kernel {
     func reconcile(_ server: HostedServer) {
         guard server.core.role == .leader else { return }
         let basis = Tenure.Basis(fleet: reconciler.version, configuration: server.core.configurationIndex)
-        guard server.tenure?.isSettled(on: basis) == false, server.core.membershipRefusal == nil,
+        guard server.tenure?.isSettled(on: basis, at: now) == false, server.core.membershipRefusal == nil,
             !server.cannotServe || server.hasOpenMove,
             !server.isCatalogue || server === catalogueServer
         else { return }
@@ -62,6 +62,10 @@ extension Kernel {
 
     // MARK: Reports
 
+    func isShort(_ server: HostedServer) -> Bool {
+        server.core.role == .leader && reconciler.planner.votersIfShort(server.core.configuration) != nil
+    }
+
     /// How many voters a leader's cluster has and what it waits for, if it has too few; otherwise `nil`.
     package func shortage(of server: HostedServer) -> String? {
         guard server.core.role == .leader, let voters = reconciler.planner.votersIfShort(server.core.configuration)
@@ -80,9 +84,15 @@ extension Kernel {
         return "\(voters) of \(server.core.configuration.wantedVoters) voters; \(reason)"
     }
 
-    /// Why a leader has lately cancelled a copy, or why no node accepts its next step.
+    /// Why a leader has lately cancelled a copy, why no node accepts its next step, or why a node refuses its member.
     func obstacleToHealing(of server: HostedServer) -> String? {
-        server.core.role == .leader ? server.tenure?.obstacle(at: now) : nil
+        guard server.core.role == .leader else { return nil }
+        if let obstacle = server.tenure?.obstacle(at: now) { return obstacle }
+        for member in server.core.configuration.members
+        where !server.core.isUp(member.uid) && fleetWatch.isUp(member.nodeID) {
+            if let reason = server.loggedRefusals[member.id.node] { return "\(member.id) is not running: \(reason)" }
+        }
+        return nil
     }
 
     // MARK: Members

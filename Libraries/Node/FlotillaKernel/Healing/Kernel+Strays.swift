@@ -43,7 +43,7 @@ extension Kernel {
         {
             return false
         }
-        return reconciler.planner.votersIfShort(leader.core.configuration) != nil
+        return isShort(leader)
     }
 
     /// Deletes servers that managed clusters have removed. No operator knows of these, so nobody else would.

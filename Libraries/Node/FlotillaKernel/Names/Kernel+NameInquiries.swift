@@ -135,6 +135,7 @@ extension Kernel {
     /// members later.
     private func proposeNodes(for name: ClusterName, size: Int, silent: [Roster.Node]) -> ([NodeName], upCount: Int) {
         var (up, tight, zones): (Set<NodeName>, Set<NodeName>, [NodeName: String]) = ([], [], [:])
+        let deaths = fleetWatch.deaths(at: now)
         for row in roster.nodes {
             let isSilent = silent.contains(row)
             // A start waits for the format level of a node that is up. Without that level it could not record its size.
@@ -144,7 +145,7 @@ extension Kernel {
             guard verdict.obstacle == nil || verdict.obstacle == .lacks(.memory) else { continue }
             if !up.contains(row.name) { zones[row.name] = row.zone ?? "" }
             if !isSilent, verdict.obstacle == nil { up.insert(row.name) }
-            if verdict != .fits { tight.insert(row.name) }
+            if verdict != .fits || deaths.isDead(row.id) { tight.insert(row.name) }
         }
         var placement = Placement(
             on: Array(zones.keys), down: Set(zones.keys).subtracting(up), tight: tight, zones: zones)

@@ -12,6 +12,7 @@ extension Kernel {
 
     /// Called with the periodic checks.
     func updateRoom() {
+        updateReservations()
         updateOwnRoom()
         let unapplied =
             room.gate.mayBeExceeded(byEntries: memoryBytes) ? servers.reduce(0) { $0 + $1.unappliedGrowth } : 0
@@ -21,7 +22,6 @@ extension Kernel {
     }
 
     func updateOwnRoom() {
-        updateReservations()
         let wasTight = room.capacity.isDiskTight
         if wasTight, isRewritingLargeState { room.capacity.expectDiskSpace() }
         if room.capacity.isShortOfMemory, isWritingLargeSnapshot { room.capacity.expectMemory() }

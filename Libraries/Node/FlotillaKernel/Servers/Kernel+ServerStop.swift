@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -68,7 +69,11 @@ extension Kernel {
     }
 
     private func unknown(_ name: ClusterName) -> FlotillaError {
-        FlotillaError(.unknownServer, "node \(identity.name) has no member of cluster \(name)")
+        let reason =
+            isCandidate(identity.id)
+            ? Eligibility.Obstacle.candidate.reason(on: identity.name)
+            : "node \(identity.name) has no member of cluster \(name)"
+        return FlotillaError(.unknownServer, reason)
     }
 
     /// Answers a request to stop a server that does not run.

@@ -11,8 +11,6 @@ extension Kernel {
     /// How long a snapshot and the log behind it are kept after the last request. The receiver may take that long to
     /// restore its machine from a large state.
     private static let installTimeout = Duration.seconds(600)
-    /// How often a member may begin with the same snapshot before the log is compacted all the same.
-    private static let beginningsMax = 3
 
     // MARK: Offers
 
@@ -79,7 +77,7 @@ extension Kernel {
             server.storage.outgoing[request.address.sender]?.askedAt = nil
             server.storage.outgoing[request.address.sender]?.chunks = ChunkStream()
             let reason = Eligibility.Obstacle.lacks(.disk).reason(on: peer.name)
-            return copyWasRefused(to: request.address.sender, of: server, reason: reason)
+            return copyWasRefused(to: request.address.sender, of: server, reason: reason, hasBegun: true)
         }
         guard let file = server.storage.snapshot(request.snapshot), !server.storage.damagedSnapshots.contains(file)
         else { return send(.snapshotPart(SnapshotPart(.gone, answering: request)), to: peer) }
@@ -192,7 +190,7 @@ extension Kernel {
     private func mayStillNeed(_ uid: ServerUID, of server: HostedServer) -> Bool {
         guard let transfer = server.storage.outgoing[uid], let file = transfer.file,
             transfer.awaitsFlush || transfer.askedAt.map({ $0 + Self.installTimeout > now }) ?? false,
-            transfer.beginnings <= Self.beginningsMax,
+            !transfer.isRepeating,
             server.core.role == .leader,
             let member = server.core.peerOverview.first(where: { $0.uid == uid }), member.isUp
         else { return false }

@@ -18,6 +18,9 @@ struct OutgoingTransfer {
     /// Whether a job has checked all of the snapshot, because the receiver has begun more than once.
     var isVerified = false
 
+    /// Whether the receiver has begun so often that it is no longer waited for.
+    var isRepeating: Bool { beginnings > 3 }
+
     /// The snapshot whose live entries, and the log after it, are kept for a member. A member that has not accepted an
     /// offer within a second is not waited for.
     func pinnedFile(at now: Instant) -> SnapshotFile? {

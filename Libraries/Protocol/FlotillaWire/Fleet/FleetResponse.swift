@@ -102,6 +102,8 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
     public var more: Bool
     /// Whether the node remembers the entry that has ended the cluster which the request names.
     public var isDeleted: Bool
+    /// Whether the node runs on a candidate disk, and so lacks the servers of its name. Only `inspectCluster` reports this.
+    package var isFromCandidate = false
 
     public init(servers: [ServerSummary], more: Bool = false, isDeleted: Bool = false) {
         self.servers = servers
@@ -113,6 +115,7 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
         buffer.writeList(servers) { $1.encode(into: &$0) }
         buffer.writeBool(more)
         buffer.writeBool(isDeleted)
+        defer { if isFromCandidate { buffer.write(.candidate) } }
         guard servers.contains(where: { $0.intent != nil || $0.isRestored || !$0.obstacle.isEmpty }) else { return }
         buffer.writeBool(true)
         for server in servers {
@@ -128,6 +131,11 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
 
     public init(from reader: inout WireReader) throws(WireError) {
         self.init(servers: try reader.serverSummaries(), more: try reader.bool(), isDeleted: try reader.bool())
+        try readAdditions(from: &reader)
+        isFromCandidate = reader.take(.candidate)
+    }
+
+    private mutating func readAdditions(from reader: inout WireReader) throws(WireError) {
         guard reader.hasAddedFields() else { return }
         for position in servers.indices {
             servers[position].intent = try reader.bool() ? try Intent(from: &reader) : nil

@@ -7,6 +7,7 @@ enum FieldTag: UInt8 {
     case invitation = 0x11
     case room = 0x12
     case obstacles = 0x13
+    case candidate = 0x14
 }
 
 extension ByteBuffer {

@@ -16,7 +16,7 @@ public struct Release: Comparable, Sendable, CustomStringConvertible {
 
     /// The highest format level that both this release and the current release know.
     package var formatLevel: FormatLevel {
-        self >= .current ? .highest : minor >= 4 ? .healing : minor == 3 ? .moves : .original
+        major > 0 || minor >= 5 ? .histories : minor == 4 ? .healing : minor == 3 ? .moves : .original
     }
 
     public static func < (left: Release, right: Release) -> Bool {

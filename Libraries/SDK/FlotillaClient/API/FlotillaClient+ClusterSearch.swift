@@ -77,6 +77,23 @@ extension FlotillaClient {
         try await searchOwnFleet(for: name, size: nil, deadline(nil)).0.holder != nil
     }
 
+    /// The silent endpoints that may have a cluster which the fleet does not know. If the fleet that answers has fewer nodes
+    /// than this client has endpoints, its nodes may have lost their disks and founded that fleet anew.
+    package func silentEndpoints(thatMayHave name: ClusterName) async throws -> [NodeAddress] {
+        guard try await !isNameHeld(name) else { return [] }
+        let (addresses, limit) = (Set(try await endpoints()), deadline(.seconds(2)))
+        let sizes = await withTaskGroup(of: (NodeAddress, ClientResponse?).self) { group in
+            // Any error counts as silence.
+            for address in addresses {
+                group.addTask { (address, try? await self.send(.listNodes(after: nil), to: address, limit)) }
+            }
+            return await group.reduce(into: [NodeAddress: Int]()) { sizes, answer in
+                if case .nodes(let page)? = answer.1 { sizes[answer.0] = page.nodes.count }
+            }
+        }
+        return sizes.values.min() ?? 0 < addresses.count ? Array(addresses.subtracting(sizes.keys)) : []
+    }
+
     private func notSettled(_ name: ClusterName) -> FlotillaError {
         FlotillaError(.timeout, "another caller is still starting or deleting cluster \(name); try again")
     }

@@ -14,23 +14,13 @@ extension FlotillaClient {
         return roster
     }
 
-    /// The silent endpoints, if the fleet that answers has fewer nodes than this client has endpoints. Such an endpoint may
-    /// be the last node of another fleet, whose other nodes have lost their disks.
-    package func silentEndpointsOutsideFleet() async throws -> [NodeAddress] {
+    /// Whether the node of a server says that it runs on a candidate disk. This needs rights on the server's cluster only.
+    package func isOnCandidate(_ server: ServerID) async throws -> Bool {
         let deadline = deadline(nil)
-        let endpoints = Set(try await endpoints())
-        guard let rows = try await roster(deadline)?.nodes,
-            Set(rows.filter { !$0.id.isStandIn }.map(\.name)).count < endpoints.count
-        else { return [] }
-        return await withTaskGroup(of: NodeAddress?.self) { group in
-            // Any error counts as silence.
-            for address in endpoints {
-                group.addTask {
-                    (try? await self.send(.listNodes(after: nil), to: address, deadline)) == nil ? address : nil
-                }
-            }
-            return await group.compactMap { $0 }.reduce(into: []) { $0.append($1) }
-        }
+        let connected = try await reachableNodes(deadline, wanting: server.node)
+        guard let address = connected.first(where: { $0.node.name == server.node })?.address else { return false }
+        return try await inspect(try ClusterName(server.name), at: address, of: server.node, deadline)?.isFromCandidate
+            == true
     }
 
     /// Marks a node as leaving, so that it gets no new members, or as active again. The node may be down.

@@ -11,8 +11,8 @@ extension MemberCommand {
             discussion: """
                 The new member copies the data and then replaces the old member. The cluster stays available. If the \
                 command is interrupted, the leader finishes the move. The leader cancels a move that makes no progress \
-                for a minute. A managed cluster stays managed, so it reverses \
-                a move that puts too many members in one zone.
+                for a minute. A managed cluster stays managed, so it reverses a move that puts too many members in one \
+                zone.
                 """)
 
         @Argument(help: ArgumentHelp("The member to move.", valueName: "cluster@node")) var member: String
@@ -55,7 +55,7 @@ extension MemberCommand {
 
         private func move(_ wanted: MemberMove, _ client: FlotillaClient, _ context: ControlContext) async throws {
             let isSourceUp = try await client.nodes().contains { $0.name == wanted.from }
-            try await client.checkDisk(of: wanted.to)
+            try await client.checkDisk(of: ServerID(cluster: wanted.cluster, node: wanted.to))
             let mover = MemberMover(client: client, planned: wanted, isSourceUp: isSourceUp, alternatives: nil)
             let made = try await mover.run()
             guard made == wanted else {

@@ -39,6 +39,7 @@ struct StoreCommand: ParsableCommand {
 
         func execute(_ context: ControlContext) async throws {
             try await global.withStore(target.name, context) { store in
+                try await store.checkDisk(context)
                 let leader = try await store.start(machine: kind.machine, settings: kind.configuration())
                 if global.output == .json {
                     try context.json(["store": store.id.description, "leader": leader.description])

@@ -13,6 +13,11 @@ extension FleetState {
         if reasons.count > 10 {
             warnings.append("\(short.count) clusters are under-replicated or blocked in total (flotilla cluster list)")
         }
+        let full = nodes.filter { $0["growth_refused"] == 1 }.map(\.node.name)
+        if !full.isEmpty {
+            warnings.append(
+                "these nodes have too little memory or disk space for their clusters to grow: \(names(full))")
+        }
         let single = clusters.filter { $0.leading?["wanted_voters"] == 1 && $0.leading?["managed"] == 0 }.map(\.name)
         if nodes.count >= 3, !single.isEmpty {
             warnings.append("these clusters have one voter (flotilla cluster resize NAME --size 3): \(names(single))")

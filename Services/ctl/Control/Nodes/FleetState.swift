@@ -157,15 +157,6 @@ extension NodeOverview.Server {
 }
 
 extension FlotillaClient {
-    /// Throws if a node runs on a candidate disk. A member that is added there disappears when the real disk is mounted.
-    func checkDisk(of name: NodeName) async throws {
-        guard let roster = try await roster() else { return }
-        let candidates = roster.candidates
-        guard roster.nodes.contains(where: { $0.name == name && candidates.contains($0.id) }) else { return }
-        let disks = try await nodes().filter { $0.name == name }.map(\.id)
-        if !disks.isEmpty, candidates.isSuperset(of: disks) { throw Eligibility.Obstacle.candidate.error(on: name) }
-    }
-
     /// Asks all nodes for their state and their clusters.
     ///
     /// - Throws: `FlotillaError` if no node has answered.

@@ -152,16 +152,16 @@ final class Tenant: Sendable {
 
     /// Creates no store while a silent endpoint may have its data.
     private func findOrCreateCluster() async throws -> ClusterClient<Tree> {
-        if try await !client.isNameHeld(name), case let silent = try await client.silentEndpointsOutsideFleet(),
-            !silent.isEmpty
-        {
+        let silent = try await client.silentEndpoints(thatMayHave: name)
+        guard silent.isEmpty else {
+            let size = min(3, max(1, Set(settings.endpoints).count - silent.count))
             throw FlotillaError(
                 .unreachable,
                 """
                 the store is not created automatically, because the fleet that responds has fewer nodes than the gateway \
                 has endpoints, and these silent endpoints may have the data: \
                 \(silent.map(\.description).sorted().joined(separator: ", ")). To create an empty store anyway, run: \
-                flotilla cluster start \(name) --machine tree
+                flotilla cluster start \(name) --machine tree --size \(size)
                 """)
         }
         return try await client.create("\(name)", of: Tree.self)
