@@ -10,6 +10,8 @@ struct NameCheck {
     var attempt: UInt64?
     /// When the next one may be asked.
     var nextAttempt: Instant?
+    /// Until when the server waits for the first census of its fleet.
+    var censusDeadline: Instant?
     /// Why the last answer did not let the server pass.
     var obstacle: FlotillaError?
     /// The nodes that have said that their member has given the start up.
@@ -92,7 +94,9 @@ extension Kernel {
             return askCatalogue(about: name, after: .claim(claim), for: .claim(attempt), patience: patience)
         }
         let size = server.creation.initial.members.count
-        let unknown = check.mode == .chosen ? obstacle(toChosen: name, size: size, silent: silent) : nil
+        let unknown =
+            check.mode == .chosen
+            ? obstacle(toChosen: name, size: size, silent: silent) ?? awaitFirstCensus(server) : nil
         end(attempt, obstacle: unknown.map { FlotillaError(.clusterNotFormed, $0) })
     }
 

@@ -1,3 +1,4 @@
+import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
@@ -20,6 +21,17 @@ extension Kernel {
             \(unknown), since these nodes are unreachable: \(list(silent)). Name the nodes that are to have the \
             cluster, or declare which have failed permanently (flotilla node rebuild, flotilla node forget)
             """
+    }
+
+    /// Why a new cluster waits for the first census; `nil` if it does not.
+    ///
+    /// This node may have reported its names already, so the new catalogue would lack this name. The wait is limited,
+    /// because a census that can't finish must not prevent new clusters.
+    func awaitFirstCensus(_ server: HostedServer) -> String? {
+        guard ownRow.facts.promised > .zero, obstacleToCensus == nil else { return nil }
+        let deadline = server.nameCheck?.censusDeadline ?? now + cataloguePatience * 2
+        server.nameCheck?.censusDeadline = deadline
+        return now < deadline ? "the fleet is creating its catalogue of names; try again" : nil
     }
 
     /// The node that a name means in a fleet without generations of disks; `nil` if no such node was met.

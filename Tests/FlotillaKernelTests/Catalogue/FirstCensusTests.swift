@@ -1,0 +1,15 @@
+import FlotillaWire
+import Testing
+
+@testable import FlotillaKernel
+
+@Suite struct FirstCensusTests {
+    @Test func `a cluster that is created after its node has reported its names is registered before the reply`() throws
+    {
+        let fleet = try KernelFleet.healing("a")
+        _ = try fleet.beginStart(id: 1, on: [1], .named)
+        try #require(fleet.run { !fleet[1].kernel.servers.catalogues.isEmpty } && !fleet[1].kernel.isFounded)
+        try fleet.create("d", size: 1)
+        #expect(fleet[1].kernel.catalogueServer?.catalogue?.clusters(named: try ClusterName("d")).count == 1)
+    }
+}
