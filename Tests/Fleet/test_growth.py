@@ -1,10 +1,12 @@
 """A soak test of a fleet that nobody repairs. Each host runs `TenantHost`, which embeds its node, and a gateway.
 
 Both call `create` at each start. The hosts create a new counter every eight seconds, and keep adding to the first one.
+The operator only removes replaced hosts from the pinned store, and never runs `node forget`.
 """
 
 import collections
 import contextlib
+import itertools
 import json
 import os
 import random
@@ -18,11 +20,29 @@ from http.client import HTTPException
 from hosts import BIN, Group, free_address, run, until
 from json_client import Client, Refused, b64
 
-SECONDS = int(os.environ.get("FLOTILLA_SOAK_SECONDS", 1_800))
+HALF_HOUR = 1_800
+SECONDS = int(os.environ.get("FLOTILLA_SOAK_SECONDS", HALF_HOUR))
 SEED = int(os.environ.get("FLOTILLA_SOAK_SEED", random.randrange(1 << 32)))
 PATIENCE = 300
 # A node and a leader must each be a minute old before anything is balanced. So a longer rest is final.
 REST = 75
+# The size of the tree `large`, for which the small nodes have too little capacity.
+LARGE_MEGABYTES = 40
+
+
+def records(prefix, megabytes):
+    """Input for `flotilla import`, in key order."""
+    return "".join(f"/{prefix}{number:05}\t{f'{number:05}' * 10_000}\n" for number in range(20 * megabytes))
+
+
+def rank(node):
+    """`Placement.rank` for the tree `large`. Among equally suitable nodes, the fleet chooses the lowest rank."""
+    value = 0xCBF29CE484222325
+    for byte in f"large@{node}".encode():
+        value = (value ^ byte) * 0x100000001B3 % 2**64
+    for _ in range(2):
+        value = (value ^ value >> 32) * 0x9E3779B97F4A7C15 % 2**64
+    return value ^ value >> 32
 
 
 class Host:
@@ -46,22 +66,53 @@ class Host:
         self.programs = []
 
 
+class SmallNode:
+    """A plain node with little memory or disk space. For the tree `large`, it ranks before all hosts."""
+
+    def __init__(self, group, zone, resource, hosts):
+        best = min(rank(host.name) for host in hosts)
+        names = (f"low-{resource}-{len(group.programs)}-{number}" for number in itertools.count())
+        self.zone, self.address, self.name = zone, free_address(), next(name for name in names if rank(name) < best)
+        data = group.folder / self.name
+        data.mkdir()
+        command = [BIN / "flotilla-node", "--name", self.name, "--listen", self.address, "--data-dir", data,
+                   "--zone", zone, "--replace-after-seconds", 30, "--disk-hang-limit-seconds", 300,
+                   "--wal-max-size-bytes", 1 << 20, "--command-max-bytes", 1 << 16,
+                   *(f"--peer={host.name}={host.address}" for host in hosts)]
+        if resource == "memory":
+            command += ["--memory-max-bytes", 256 << 20]
+        else:
+            # The file system is private to the process, and disappears with it.
+            mount = f'mount -t tmpfs -o size={LARGE_MEGABYTES}m tmpfs "$0" && exec "$@"'
+            command = ["unshare", "-rm" if os.geteuid() else "-m", "sh", "-c", mount, data, *command]
+        self.programs = [group.start(self.name, *command)]
+
+
 class GrowthTests(unittest.TestCase):
     def test_a_fleet_grows_loses_disks_and_zones_and_comes_to_rest(self):
         self.group, self.random = self.enterContext(Group()), random.Random(SEED)
         if logs := os.environ.get("FLOTILLA_SOAK_LOGS"):
             self.addCleanup(lambda: [shutil.copy(log, logs) for log in self.group.folder.glob("*.log")])
         self.hosts, self.sums, self.offsets = [], collections.defaultdict(set), collections.Counter()
-        self.has_key, self.began = False, time.monotonic()
+        self.small_nodes, self.has_key, self.began = [], False, time.monotonic()
         self.note(f"seed {SEED}")
         self.grow()
-        while True:
-            for trouble in (self.replace_disks, self.lose_zone, self.bring_old_host_back, self.lose_host):
-                self.wait("all clusters are in three zones", lambda: self.is_healed(self.clusters()))
-                trouble()
+        self.create_large_tree()
+        first_hosts = {host.name for host in self.hosts}
+        troubles = [self.replace_disks, self.lose_zone, self.bring_old_host_back, self.lose_host,
+                    self.lose_hosts_beside_small_nodes, *[self.replace_oldest_host] * len(self.hosts)]
+        for trouble in troubles:
+            self.survive(trouble)
+        self.assertFalse(first_hosts & {node for each in self.clusters() for node in self.nodes_of(each)})
+        self.assertLess(time.monotonic() - self.began, HALF_HOUR, "the first round must fit into a default run")
+        self.note("every kind of fault has occurred, and none of the first hosts is left")
+        for trouble in itertools.cycle(troubles):
             if time.monotonic() > self.began + SECONDS:
                 break
+            self.survive(trouble)
         self.come_to_rest()
+        found = self.flotilla("list", "--cluster", "large")
+        self.assertTrue(found == records("a", LARGE_MEGABYTES), "the large tree has lost or changed records")
         for tenant, sums in self.sums.items():
             self.assertGreaterEqual(int(self.flotilla("counter", "get", "--cluster", tenant)), max(sums), tenant)
         self.note(f"{len(self.sums)} counters have all {sum(map(len, self.sums.values()))} acknowledged additions")
@@ -83,6 +134,17 @@ class GrowthTests(unittest.TestCase):
                 self.start(self.hosts[-1])
                 self.wait_for_new_counter()
                 self.start(self.hosts[0])
+
+    def create_large_tree(self):
+        self.wait_until_healed()
+        self.flotilla("cluster", "start", "large", "--machine", "tree")
+        best = {min((host.name for host in self.hosts if host.zone == zone), key=rank) for zone in "abc"}
+        self.assertEqual(self.nodes_of(self.large_tree()), best, "`rank` differs from the fleet's ranking")
+        self.fill("large", "a", LARGE_MEGABYTES)
+
+    def survive(self, trouble):
+        trouble()
+        self.wait_until_healed()
 
     def replace_disks(self):
         for host in self.random.sample(self.hosts, len(self.hosts)):
@@ -119,6 +181,60 @@ class GrowthTests(unittest.TestCase):
         self.wait("all clusters have left it", lambda: self.is_healed(self.clusters()))
         self.start(host)
 
+    def lose_hosts_beside_small_nodes(self):
+        zone, holders = self.random.choice("abc"), self.nodes_of(self.large_tree())
+        hosts = [host for host in self.hosts if host.zone == zone]
+        spare, holder = sorted(hosts, key=lambda host: host.name in holders)
+        memory, disk = self.small_nodes = [SmallNode(self.group, zone, each, self.hosts) for each in ("memory", "disk")]
+        self.note(f"{memory.name} and {disk.name} join zone {zone}")
+        self.wait("they have joined",
+                  lambda: all("belongs to fleet" in node.programs[0].output() for node in self.small_nodes))
+        self.flotilla("node", "ready", memory.name, "--wait")
+        # States may use 134 MB on this node, and a new member 17 MB more. So the large tree fits only into the reserve.
+        ballast = f"ballast-{memory.name}"
+        self.flotilla("cluster", "start", ballast, "--machine", "tree", "--members", memory.name)
+        self.fill(ballast, "a", 100)
+        # Healing ignores a node during its first minute, whatever its capacity. No command shows the end of that time.
+        stable = time.monotonic() + 60
+        self.wait("the small nodes are stable", lambda: time.monotonic() > stable)
+
+        self.note(f"{holder.name} is lost, and only {spare.name} has capacity for the large tree")
+        holder.kill()
+        self.wait_until_healed()
+        self.assertIn(spare.name, self.nodes_of(self.large_tree()))
+
+        self.fill(ballast, "b", 16)
+        self.note(f"{spare.name} is lost too, and the large tree fits nowhere")
+        spare.kill()
+        reasons = [f"{memory.name} has too little memory", f"{disk.name} has too little disk space"]
+        self.wait("the list says why", lambda: all(each in self.large_tree().get("short", "") for each in reasons))
+        self.wait("the small clusters have moved to the small nodes",
+                  lambda: self.is_healed([each for each in self.clusters() if each["name"] != "large"]))
+        self.fill("large", "a", 1)
+        self.fill(ballast, "c", 1)
+        self.start(holder)
+        self.wait_until_healed()
+        self.start(spare)
+
+        self.note("the small nodes are lost permanently")
+        self.flotilla("cluster", "delete", ballast)
+        while self.small_nodes:
+            self.small_nodes.pop().programs[0].kill()
+
+    def replace_oldest_host(self):
+        old = self.hosts.pop(0)
+        new = Host(self.group, old.zone)
+        self.note(f"{old.name} is lost permanently, and {new.name} replaces it")
+        old.kill()
+        shutil.rmtree(old.data)
+        self.hosts.append(new)
+        self.start(new)
+        self.flotilla("member", "remove", f"store@{old.name}")
+        self.wait_until_healed()
+        self.wait_for_new_counter()
+        # This also covers the catalogue, which the list does not show.
+        self.flotilla("node", "can-stop", self.hosts[0].name, "--wait")
+
     def come_to_rest(self):
         names, last, since = {each["name"] for each in self.clusters()}, None, 0
 
@@ -145,6 +261,11 @@ class GrowthTests(unittest.TestCase):
     def flotilla(self, *arguments):
         return run(BIN / "flotilla", *arguments, "--endpoints", ",".join(self.addresses()), "--timeout", PATIENCE)
 
+    def fill(self, tree, prefix, megabytes):
+        file = self.group.folder / "records"
+        file.write_text(records(prefix, megabytes))
+        self.flotilla("import", file, "--cluster", tree)
+
     def start(self, *hosts):
         """Waits as a rollout does: until `waitForLeader` has returned."""
         before = {host: self.starts(host) for host in hosts}
@@ -158,25 +279,37 @@ class GrowthTests(unittest.TestCase):
 
     def clusters(self):
         """The managed clusters that have acknowledged something. The list counts as incomplete while a host is down."""
-        known = {"etcd", *self.sums}
+        known = {"etcd", "large", *self.sums}
         command = [BIN / "flotilla", "cluster", "list", "--output=json", "--endpoints", ",".join(self.addresses())]
         listed = json.loads(subprocess.run(command, capture_output=True).stdout or "[]")
+        holders = {node for each in listed if each["name"] == "large" for node in self.nodes_of(each)}
+        self.assertFalse(holders & {node.name for node in self.small_nodes}, "the large tree is on a small node")
         return [each for each in listed if each["name"] in known]
 
+    def large_tree(self):
+        return until("the tree is listed", lambda: [each for each in self.clusters() if each["name"] == "large"])[0]
+
+    def nodes_of(self, cluster):
+        return {member.split("@")[1] for member in cluster["members"]}
+
     def zone(self, member):
-        return next((host.zone for host in self.hosts if host.programs and member.endswith(host.name)), "-")
+        nodes = self.hosts + self.small_nodes
+        return next((node.zone for node in nodes if node.programs and member.endswith(node.name)), "-")
 
     def is_healed(self, clusters):
         return clusters and all(
             each.get("leader") and "short" not in each and sorted(map(self.zone, each["members"])) == [*"abc"]
             for each in clusters)
 
+    def wait_until_healed(self):
+        self.wait("all clusters are in three zones", lambda: self.is_healed(self.clusters()))
+
     def wait_for_new_counter(self):
         newest = f"tenant-{int(time.time()) // 8}"
         self.wait("a new counter is created", lambda: max(self.sums) > newest)
 
     def wait(self, what, holds):
-        until(what, lambda: self.check() or holds(), PATIENCE, pause=0.5)
+        until(what, lambda: self.check() or holds(), PATIENCE, pause=1)
 
     def check(self):
         """No sum is acknowledged twice, and no gateway shows an empty store."""
@@ -188,8 +321,9 @@ class GrowthTests(unittest.TestCase):
             for tenant, total in re.findall(r"^added (\S+) (\d+)$", lines.decode(errors="replace"), re.MULTILINE):
                 self.assertFalse(int(total) in self.sums[tenant], f"{tenant} has acknowledged the sum {total} twice")
                 self.sums[tenant].add(int(total))
+        for node in self.hosts + self.small_nodes:
+            self.assertEqual([each.output()[-1_500:] for each in node.programs if each.process.poll() is not None], [])
         for host in self.hosts:
-            self.assertEqual([each.log.name for each in host.programs if each.process.poll() is not None], [])
             if self.has_key:
                 with contextlib.suppress(OSError, HTTPException, Refused):
                     found = Client(f"http://{host.port}", timeout=0.5).get("key").get("kvs", [])
