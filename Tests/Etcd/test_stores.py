@@ -1,10 +1,12 @@
 """Several stores behind one gateway, certificates and rights."""
 
 import contextlib
+import re
+import shutil
 import unittest
 
 from grpc_client import Connection, decode, encode
-from hosts import BIN, FlotillaHosts, free_address, run, until
+from hosts import BIN, FlotillaHosts, Group, free_address, run, until
 from json_client import Client, Refused, b64, revision
 
 
@@ -78,6 +80,32 @@ class StoreTests(unittest.TestCase):
             hosts.flotilla("cluster", "start", "etcd", "--machine=tree", "--members=n0", "--set", "first-revision=500")
             until("the new store is served", lambda: revision(client.get("a", serializable=True)) == 500)
             self.assertEqual(next(client.watch(key=b64("a"), start_revision=2))["compact_revision"], "500")
+
+    def test_a_gateway_creates_no_store_while_a_silent_endpoint_may_have_it(self):
+        with Group() as group:
+            nodes, address = {name: free_address() for name in ("n1", "n2", "n3")}, free_address()
+            reach, client = ["--endpoints", ",".join(nodes.values())], Client(f"http://{address}")
+            # No node has n3 in its settings, so n1 and n2 forget it when they lose their disks.
+            for name, own in nodes.items():
+                group.start(name, BIN / "flotilla-node", "--name", name, "--listen", own, "--data-dir",
+                            group.folder / name, "--peer", f"n1={nodes['n1']}", "--peer", f"n2={nodes['n2']}")
+            for own in nodes.values():
+                run(BIN / "flotilla", "node", "ready", "--wait", "--timeout", 30, "--endpoints", own)
+            command = [BIN / "flotilla-etcd", "--store", f"etcd={address}", *reach]
+            group.start("first-gateway", *command)
+            until("the store is created", lambda: client.put("key", "old"))
+            for program in group.programs:
+                program.kill()
+            for name, node in zip(("n1", "n2"), group.programs, strict=False):
+                shutil.rmtree(group.folder / name)
+                node.start()
+            gateway = group.start("gateway", *command)
+            until("the gateway decides", lambda: re.search("flotilla cluster start|is served", gateway.output()))
+            advice = re.search(r"warning.*flotilla (cluster start etcd( --\w+ [\w,]*\w)*)", gateway.output())
+            self.assertTrue(advice, gateway.output())
+            self.assertEqual(run(BIN / "flotilla", "cluster", "list", "--endpoints", nodes["n1"]), "")
+            run(BIN / "flotilla", *advice[1].split(), "--timeout", 30, *reach)
+            until("the new store is served", lambda: client.put("key", "new"))
 
     def test_a_gateway_is_ready_while_it_has_the_store_that_its_clients_know(self):
         with FlotillaHosts(1) as hosts:

@@ -42,6 +42,28 @@ class OperatorTests(unittest.TestCase):
             self.assertIn("store was skipped", fleet.flotilla("cluster resize --all 2>&1"))
             self.assertEqual([each["managed"] for each in fleet.json("cluster list")], [True, False])
 
+    def test_a_resize_of_short_clusters_waits_for_leaders_and_leaves_complete_clusters_pinned(self):
+        with Nodes() as fleet:
+            def listed(field):
+                return {each["name"] for each in fleet.json("cluster list") if each.get(field)}
+
+            for name in ("shrunk", "whole"):
+                fleet.create(name, "--members n1,n2,n3")
+                for node in ("n2", "n3"):
+                    fleet.flotilla(f"server stop {name}@{node}")
+            until("no cluster has a leader", lambda: not listed("leader"))
+            fleet.flotilla("server shrink shrunk@n1 --yes --force")
+            resize = fleet.start("resize", BIN / "flotilla", "cluster", "resize", "--short", "--timeout", 60,
+                                 "--endpoints", fleet.endpoints)
+            # This shows that the command has listed the clusters while `whole` had no leader.
+            until("the short cluster is resized", lambda: "shrunk" in listed("managed"))
+            self.assertIsNone(resize.process.poll(), resize.output())
+            for node in ("n2", "n3"):
+                fleet.flotilla(f"server start whole@{node}")
+            self.assertEqual(resize.process.wait(60), 0, resize.output())
+            self.assertNotIn("whole is managed", resize.output())
+            self.assertEqual(listed("managed"), {"shrunk"})
+
     def test_no_node_may_stop_beside_a_drained_one(self):
         with Nodes() as fleet:
             fleet.create("kv")
@@ -64,3 +86,34 @@ class OperatorTests(unittest.TestCase):
             start = f"cluster start kv --size 1 --timeout 3 --endpoints {fleet.endpoints},{free_address()}"
             self.assertIn("only empty nodes without peers respond", fleet.flotilla(start, status=4))
             self.assertEqual(fleet.json("cluster list"), [])
+
+
+class CandidateTests(unittest.TestCase):
+    """n4 runs on an empty data directory, as if its disk were not mounted."""
+
+    def setUp(self):
+        self.fleet = self.enterContext(Nodes("aaaa"))
+        self.fleet.flotilla("cluster start c --count 4 --members n1,n2,n3")
+        self.fleet.create("hidden", "--members n4")
+        self.fleet.replace_disks("n4")
+        until("n4 is a candidate", lambda: "candidate" in self.fleet.shell("flotilla node status || true"))
+
+    def expect_no_members(self):
+        for number in range(1, 5):
+            self.assertNotIn("@n4", self.fleet.flotilla(f"member list --cluster c-{number}"))
+
+    def test_a_rebalance_moves_nothing_to_a_candidate(self):
+        self.fleet.flotilla("rebalance")
+        self.expect_no_members()
+
+    def test_commands_refuse_a_candidate_until_it_is_rebuilt(self):
+        for command in ("member move c-1@n1 n4", "member add c-2@n4", "cluster start new --members n4",
+                        "node decommission n3 --to n4"):
+            with self.subTest(command):
+                self.assertIn("flotilla node rebuild", self.fleet.flotilla(command, status=1))
+        self.expect_no_members()
+        self.fleet.flotilla("node rebuild n4")
+        self.fleet.flotilla("member move c-1@n1 n4")
+
+    def test_a_decommission_does_not_report_a_candidate_as_empty(self):
+        self.assertNotIn("has no members", self.fleet.flotilla("node decommission n4", status=5))
