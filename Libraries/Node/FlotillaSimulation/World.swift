@@ -348,6 +348,7 @@ package final class World {
             // With custom machines a halt is no violation: their tests may expect it.
             if isRemoved(server, from: host) || machines != nil || errs(server, on: host) { break }
             if checker.hasAskedForReplacement(server, on: host) { break }
+            if checker.healing.oracle?.truth.lacksMemoryForSnapshot(host) == true { break }
             if computers[host].code != .newest || computers[host].isAboveMemory {
                 report.halted += 1
                 break

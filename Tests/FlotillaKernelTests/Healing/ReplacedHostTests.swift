@@ -38,6 +38,16 @@ struct ReplacedHostTests {
                 && fleet.run(atMost: 500) { fleet.voters() == [1, 2, 4] })
     }
 
+    @Test func `cancel the move of the only voter that can lead`() throws {
+        let fleet = try KernelFleet.healing("aaaa") { $0.healsAutomatically = false }
+        try fleet.create(on: [1, 2, 3])
+        fleet.kill(fleet[2])
+        fleet.cut(fleet[3], fleet[4])
+        try fleet.changeMembers(.move(try #require(fleet.server("c", on: 1)).uid, to: fleet[4].name))
+        #expect(fleet.run { fleet.summary()?.obstacle.hasSuffix("no other voter is able to become leader") == true })
+        #expect(fleet.run { fleet.voters() == [1, 2, 3] } && fleet.summary()?.term == Term(1))
+    }
+
     @Test func `make no handover to a voter that sees no quorum`() throws {
         let fleet = try KernelFleet.healing("aaaaa") { $0.stableAfter = .seconds(3) }
         let name = try ClusterName("c")

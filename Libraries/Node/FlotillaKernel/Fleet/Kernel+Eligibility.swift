@@ -40,7 +40,7 @@ extension Kernel {
     ///
     /// - Returns: the capacity that must be reserved for the server.
     func admit(_ request: PeerMessage.StartServer) throws(FlotillaError) -> MemberSize {
-        if room.capacity.plan != nil { updateOwnRoom() }
+        updateOwnRoom()
         var own = facts(about: identity.id, named: identity.name)
         guard !request.name.isCatalogue else {
             // A leaving node may have to coordinate a census.

@@ -45,6 +45,7 @@ extension Kernel {
                 return .hindered(reason: "\(member.id) applies no entries (flotilla node status \(node))")
             }
             if applied < move.target { return .reached(move.target.rawValue + applied.rawValue) }
+            if move.successors?.isEmpty == true { return .hindered(reason: "no other voter is able to become leader") }
         }
         if let transfer = server.storage.outgoing[member.uid] {
             guard let file = transfer.file, !server.storage.damagedSnapshots.contains(file),

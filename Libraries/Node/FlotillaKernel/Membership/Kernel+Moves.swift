@@ -14,6 +14,8 @@ struct MoveProgress {
     var workedAt: Instant?
     /// How far it has last said that it is; `nil` if it applies nothing.
     var applied: LogIndex? = .zero
+    /// The members that have last said that they can lead; `nil` until the leader, as the old member, has asked them.
+    var successors: Set<ServerUID>?
 }
 
 /// Moves of members to other nodes. The configuration says which member replaces which, so any leader finishes a move, one
@@ -86,9 +88,14 @@ extension Kernel {
         }
     }
 
+    /// Hands over to a voter that can lead. Without such a voter, the cluster would have no leader after the move.
+    ///
+    /// - Returns: `false` if a handover has failed, so that the leader must remove itself.
     private func handOverForMove(_ server: HostedServer) -> Bool {
-        let declining = server.tenure?.declining(at: now) ?? []
-        return handOver(server, because: .moving) { $0.filter { !declining.contains($0.uid) } }
+        let able = (server.moveProgress?.successors ?? []).filter(server.core.isUp)
+        server.moveProgress?.successors = able
+        for member in server.members where member.isVoter { askForProgress(of: member.uid, server) }
+        return able.isEmpty || handOver(server, because: .moving) { $0.filter { able.contains($0.uid) } }
     }
 
     /// Ends a move early by removing one of its two members, as soon as the cluster can do without that.
@@ -139,6 +146,8 @@ extension Kernel {
         }
         let canLead = report.applied != nil && report.canLead
         server.tenure?.note(member.uid, canLead: canLead, at: now)
+        server.moveProgress?.successors?.remove(member.uid)
+        if canLead { server.moveProgress?.successors?.insert(member.uid) }
         guard canLead, server.core.membershipRefusal == nil,
             server.core.peerOverview.contains(where: { $0.uid == member.uid && $0.state == .pipeline })
         else { return }

@@ -6,7 +6,7 @@ import FlotillaWire
 /// Checks the decisions of leaders against `FleetTruth` while faults happen.
 final class FleetOracle {
     private unowned let world: World
-    private let truth: FleetTruth
+    let truth: FleetTruth
     private let deadAfter: UInt64
     private let stableAfter: UInt64
     /// The latest configuration that a leader of each cluster has had.

@@ -48,6 +48,9 @@ extension FleetScenario {
         }
         let members = leader.core.configuration
         guard members.move == nil else { return "neither finishes nor cancels a move" }
+        if world.servers(of: cluster).contains(where: { $1.failure != nil && members.member($1.uid) != nil }) {
+            return "has a halted member"
+        }
         guard members.isManaged else { return nil }
         let (reached, free) = (oracle.hostsInReach(of: leader), oracle.freeHosts(for: leader))
         let wanted = leader.isCatalogue ? catalogueSize(on: reached) : members.wantedVoters

@@ -105,7 +105,7 @@ final class FleetScenario {
     /// With 96 MiB of memory, the largest state fits only by using the reserve.
     func drawLimits(of host: Int) {
         world.computers[host].memoryBytes = random.pick([nil, 512 << 20, 512 << 20, 128 << 20, 96 << 20, 64 << 20])
-        truth.diskBytes[host] = random.pick([nil, 1 << 30, 1 << 30, 1 << 30, 60 << 20, 16 << 20])
+        world.computers[host].diskBytes = random.pick([nil, 1 << 30, 1 << 30, 1 << 30, 60 << 20, 16 << 20])
     }
 
     /// Ends a temporary fault, either before or after the fleet declares a node dead.

@@ -18,7 +18,6 @@ final class FleetTruth {
     var currentDisks: [Int: NodeID] = [:]
     /// The disks that an operator has written off.
     var replacedDisks: Set<NodeID> = []
-    var diskBytes: [Int: Int] = [:]
     /// The size of each cluster's state, both in memory and on disk.
     var stateBytes: [ClusterID: Int] = [:]
 
@@ -50,10 +49,7 @@ final class FleetTruth {
             if starts[host]?.life != computer.lives { starts[host] = (computer.lives, now) }
             let used = usedBytes(on: host) { _ in true }
             if loads[host]?.bytes != used { loads[host] = (used, now) }
-            guard let size = diskBytes[host] else { continue }
-            let written = usedBytes(on: host) { $0.liveBytes > 0 }
-            if written > size { world.fail(.bound, "the members on \(computer.name) exceed its disk") }
-            process.kernel?.measured(SystemReading(disk: (size, size - written)))
+            measureDisk(of: computer)
         }
         let running = running
         for left in running {
@@ -88,8 +84,24 @@ final class FleetTruth {
     // MARK: Memory and disk space
 
     private func usedBytes(on host: Int, by counts: (HostedServer) -> Bool) -> Int {
-        (world.computers[host].serving?.kernel?.hostedServers ?? []).filter(counts)
+        (world.computers[host].process?.kernel?.hostedServers ?? []).filter(counts)
             .reduce(0) { $0 + stateBytes[$1.creation.clusterID, default: 0] }
+    }
+
+    /// Reports the disk usage to a node, as its runtime does at the start and then periodically.
+    func measureDisk(of computer: Computer) {
+        guard let size = computer.diskBytes else { return }
+        let written = usedBytes(on: computer.number) { $0.liveBytes > 0 }
+        if written > size { world.fail(.bound, "the members on \(computer.name) exceed its disk") }
+        computer.process?.kernel?.measured(SystemReading(disk: (size, size - written)))
+    }
+
+    /// Whether the members on a host fit into its memory, but a second copy of the largest state does not. An application's
+    /// state machine needs that copy to install a snapshot, so its member then halts, drops the old state and restarts.
+    func lacksMemoryForSnapshot(_ host: Int) -> Bool {
+        let used = usedBytes(on: host) { _ in true }
+        return world.computers[host].memoryBytes.map { (used..<used + Self.largestState).contains($0 / 32 * 20) }
+            ?? false
     }
 
     /// Whether a new member of a cluster fits on a host with a wide margin, and has done so for a second.
@@ -98,7 +110,7 @@ final class FleetTruth {
         guard let load = loads[host], load.since + Self.second <= now else { return false }
         let total = load.bytes + bytes
         return world.computers[host].memoryBytes.map { total <= $0 / 32 * 15 } ?? true
-            && diskBytes[host].map { total + 2 * Self.largestState <= $0 / 2 } ?? true
+            && world.computers[host].diskBytes.map { total + 2 * Self.largestState <= $0 / 2 } ?? true
     }
 
     /// Whether a new member of a cluster certainly takes a host into its reserve.
@@ -106,6 +118,6 @@ final class FleetTruth {
         guard let bytes = stateBytes[cluster], bytes > 0 else { return false }
         let total = bytes + usedBytes(on: host) { $0.creation.clusterID != cluster && $0.core.leader != nil }
         return world.computers[host].memoryBytes.map { total > $0 / 2 } ?? false
-            || diskBytes[host].map { total > $0 / 4 * 3 } ?? false
+            || world.computers[host].diskBytes.map { total > $0 / 4 * 3 } ?? false
     }
 }

@@ -16,6 +16,8 @@ package final class Computer {
     /// Its node's `memory-max-bytes`, and whether that was lowered below what the node holds.
     var memoryBytes: Int?
     var isAboveMemory = false
+    /// The size of the disk that its node is told of; `nil` for none.
+    var diskBytes: Int?
     package let disk: SimulatedDisk
     package var clock: MachineClock
     package private(set) var process: NodeProcess?

@@ -135,6 +135,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
                 ($0.name, $0.addressInSettings)
             }, recovered: recovered,
             seed: computer.random.bits(), now: localTime, wallClock: computer.clock.wall(at: scheduler.now))
+        world.checker.healing.oracle?.truth.measureDisk(of: computer)
         kernel?.setAccess(world.accessRules)
         if world.plan.options.isForLoad {
             kernel?.stopwatch = { [ledger = world.ledger, number = computer.number] in ledger.worked[number] ?? 0 }
