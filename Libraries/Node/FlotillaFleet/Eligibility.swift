@@ -45,6 +45,10 @@ package struct Eligibility: Sendable {
         case refused(Obstacle)
 
         package var obstacle: Obstacle? { if case .refused(let obstacle) = self { obstacle } else { nil } }
+
+        package func allowingReserve(_ isAllowed: Bool) -> Verdict {
+            if case .usesReserve(let resource) = self, !isAllowed { .refused(.lacks(resource)) } else { self }
+        }
     }
 
     package enum Resource: Sendable { case memory, disk }
@@ -70,8 +74,7 @@ package struct Eligibility: Sendable {
     package func verdict(on node: Node) -> Verdict {
         if let obstacle = obstacle(inRoster: node) ?? obstacle(inCode: node) { return .refused(obstacle) }
         if node.hasNamesake, purpose >= .request { return .refused(.namesake) }
-        let verdict = size.map { self.verdict(for: $0, on: node) } ?? .fits
-        if case .usesReserve(let resource) = verdict, !mayUseReserve { return .refused(.lacks(resource)) }
+        let verdict = size.map { self.verdict(for: $0, on: node).allowingReserve(mayUseReserve) } ?? .fits
         return verdict.obstacle == nil && node.isFull && purpose == .healing ? .refused(.full) : verdict
     }
 

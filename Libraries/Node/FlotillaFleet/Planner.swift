@@ -81,7 +81,8 @@ package struct Planner: Equatable, Sendable {
             guard nodes[member.nodeID]?.isReplaced == true else {
                 return (.blocked(reason: Eligibility.Obstacle.candidate.reason(on: node)), false)
             }
-            guard let obstacle = cluster.verdicts[disk]?.obstacle else {
+            let verdict = cluster.verdicts[disk]?.allowingReserve(mayUseReserve(toRebuild: member, of: cluster))
+            guard let obstacle = verdict?.obstacle else {
                 return (.blocked(reason: "\(member.id) is about to be rebuilt"), false)
             }
             reason = obstacle.reason(on: node)
@@ -101,6 +102,12 @@ package struct Planner: Equatable, Sendable {
         if let refusals = targets.refusals { return (.blocked(reason: "\(reason), and \(refusals)"), false) }
         let limit = all.best(.up) == nil ? "" : " without crowding a zone"
         return (.wait(reason: "\(reason), and no stable node can take its member\(limit)"), false)
+    }
+
+    /// A member is not rebuilt in the reserve of its node if it can move to an equally placed node with capacity.
+    package func mayUseReserve(toRebuild member: Member, of cluster: Cluster) -> Bool {
+        !cluster.configuration.isManaged
+            || targets(for: member, of: cluster).gaining(0, over: member).best(.up, mayUseReserve: false) == nil
     }
 
     private func retire(_ member: Member, of cluster: Cluster) -> Decision {

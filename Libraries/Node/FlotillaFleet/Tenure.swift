@@ -98,7 +98,7 @@ package struct Tenure {
     /// Records that this leader has added a member.
     package mutating func beginCopy(to member: ServerUID, mayUseReserve: Bool, at now: Instant) {
         copies[member] = Copy(deadline: now + patience, mayUseReserve: mayUseReserve)
-        cancellation = nil
+        (cancellation, blockage) = (nil, nil)
     }
 
     package func mayUseReserve(_ member: ServerUID) -> Bool { copies[member]?.mayUseReserve ?? true }

@@ -80,9 +80,10 @@ struct CapacityTests {
         #expect(fleet.voters() == [1, 2, 3])
     }
 
-    @Test func `moves a member that does not fit on the replacement of its node`() throws {
+    @Test(arguments: [64, 96])
+    func `moves a member that would fill the replacement of its node`(megabytes: Int) throws {
         let fleet = try fleet("aaaa")
-        fleet.configuration.memoryMaxBytes = 64 << 20
+        fleet.configuration.memoryMaxBytes = megabytes << 20
         try fleet.replaceDisk(3)
         #expect(fleet.ask(.rebuildNode(fleet[3].name), at: 1) == .done)
         #expect(fleet.run { fleet.voters() == [1, 2, 4] } && fleet.obstacle(of: 3) == nil)

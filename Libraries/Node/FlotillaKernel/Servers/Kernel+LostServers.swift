@@ -113,7 +113,10 @@ extension Kernel {
         // If the node refused the new member, the old member would have lost its vote for nothing.
         let eligibility = nodeID == old.nodeID ? Eligibility(for: .addition) : eligibility(for: .healing, in: server)
         let node = facts(about: nodeID, named: peer.name, for: server.creation.clusterName)
-        if let obstacle = eligibility.verdict(on: node).obstacle {
+        let mayUseReserve =
+            nodeID == old.nodeID || !configuration.healsAutomatically
+            || reconciler.planner.mayUseReserve(toRebuild: old, of: planned(server))
+        if let obstacle = eligibility.verdict(on: node).allowingReserve(mayUseReserve).obstacle {
             logRefusal(of: server, on: peer, reason: obstacle.reason(on: peer.name))
             return nil
         }
@@ -122,6 +125,7 @@ extension Kernel {
             id: old.id, uid: .random(using: &random), nodeID: nodeID, address: peer.address, role: old.roleOfSuccessor)
         // An error means that the leader may not change the members at the moment.
         guard (try? change(.replace(old.uid, by: new), by: server)) != nil else { return nil }
+        server.tenure?.beginCopy(to: new.uid, mayUseReserve: mayUseReserve, at: now)
         output.events.append(.memberReplaced(server.creation.clusterName, peer.name))
         return new.uid
     }
