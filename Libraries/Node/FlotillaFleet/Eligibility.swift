@@ -34,7 +34,7 @@ package struct Eligibility: Sendable {
         case addition
         /// A move, a start or a restore that a client requests.
         case request
-        /// A step that the fleet takes by itself.
+        /// An automatic healing step.
         case healing
     }
 

@@ -22,7 +22,7 @@ package struct NodeAdmission {
     }
 
     package enum Decision: Equatable {
-        /// They connect. A node without a fleet adopts that of the other.
+        /// The nodes connect. A node without a fleet joins the other node's fleet.
         case connect
         case differentFleets(reason: String)
         /// The other node's fleet claims this node, but that node refuses the connection because it has release 0.4.

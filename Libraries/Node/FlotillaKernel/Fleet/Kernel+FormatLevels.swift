@@ -69,7 +69,7 @@ extension Kernel {
         let level = commonLevel(of: server.core.configuration.members)
         guard level > server.core.configuration.formatLevel else { return }
         let history = level >= .histories && History(of: server.core).needsIdentity ? HistoryID(using: &random) : nil
-        // That is refused while a move is open.
+        // The change is refused while a move is open. The next call tries again.
         _ = try? change(.raiseLevel(level), by: server) { $0.history = $0.history ?? history }
     }
 }

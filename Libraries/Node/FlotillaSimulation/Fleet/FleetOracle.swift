@@ -28,7 +28,7 @@ final class FleetOracle {
 
     /// Checks a leader whose term or configuration has changed.
     ///
-    /// - Parameter move: the move that the leader has just begun by itself, if any.
+    /// - Parameter move: the automatic move that the leader has just begun, if any.
     func check(leader server: HostedServer, began move: ClusterConfiguration.Move?) throws(Violation) {
         let (cluster, members) = (server.creation.clusterID, server.core.configuration)
         for member in configurations.updateValue(members, forKey: cluster)?.members ?? [] {

@@ -106,6 +106,7 @@ extension FleetScenario {
         guard let leader = world.leader(of: cluster)?.server else { return false }
         let (name, members, last) = (leader.creation.clusterName, leader.core.configuration, leader.core.lastIndex)
         var servers = random.shuffled(world.servers(of: cluster).filter { members.isVoter($0.server.uid) })
+        // If the survivor refuses the shrink, the fault is skipped and not counted.
         guard members.move == nil, servers.count == members.members.count, servers.allSatisfy({ $1.applied == last }),
             let (host, survivor) = servers.popLast(),
             world.computers[host].serving?.act({ (try? $0.shrink(name)) != nil }) == true

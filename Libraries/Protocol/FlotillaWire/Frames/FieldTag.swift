@@ -18,6 +18,7 @@ extension WireReader {
     /// Reads the next byte if it is this tag.
     mutating func take(_ tag: FieldTag) -> Bool {
         var rest = self
+        // Reading one byte can't fail while a byte remains.
         guard remaining > 0, (try? rest.integer(as: UInt8.self)) == tag.rawValue else { return false }
         self = rest
         return true

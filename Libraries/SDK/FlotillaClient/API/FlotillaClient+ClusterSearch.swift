@@ -78,7 +78,7 @@ extension FlotillaClient {
     }
 
     /// The silent endpoints that may have a cluster which the fleet does not know. If the fleet that answers has fewer nodes
-    /// than this client has endpoints, its nodes may have lost their disks and founded that fleet anew.
+    /// than this client has endpoints, its nodes may have lost their disks and formed a second fleet.
     package func silentEndpoints(thatMayHave name: ClusterName) async throws -> [NodeAddress] {
         guard try await !isNameHeld(name) else { return [] }
         let (addresses, limit) = (Set(try await endpoints()), deadline(.seconds(2)))

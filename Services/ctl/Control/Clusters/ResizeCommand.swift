@@ -72,6 +72,7 @@ struct ResizeCommand: ControlCommand {
             guard .now < end else {
                 throw FlotillaError(.noLeader, "no leader has reported whether it is under-replicated")
             }
+            // Nodes do not notify clients when a leader regains its quorum, so the command polls.
             try await Task.sleep(for: .milliseconds(100))
         }
     }

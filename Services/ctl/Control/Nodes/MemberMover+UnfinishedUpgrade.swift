@@ -34,7 +34,7 @@ extension MemberMover {
         do {
             try await awaitCatchUp(of: added)
             if try await cluster.leader() == old.id {
-                // If nobody can take over now, the leader removes itself, and the others elect another one.
+                // If the transfer fails, the leader removes itself, and the other voters elect a new leader.
                 do { try await cluster.transferLeadership(to: target) } catch is FlotillaError {}
             }
             if isSourceUp { try await client.leaveAndDelete(old.id) } else { try await cluster.removeMember(old.id) }
@@ -60,6 +60,7 @@ extension MemberMover {
                 return
             }
             if let trouble = try await watch.trouble(of: new, in: list) { throw FlotillaError(.refused, trouble) }
+            // Nodes do not notify clients of a member's progress, so the command polls.
             try await Task.sleep(for: .milliseconds(200))
         }
     }

@@ -101,7 +101,7 @@ struct MemberMover: Sendable {
         return leader.flatMap { $0.obstacle.isEmpty ? nil : $0.obstacle } ?? "the move to \(new.id.node) was cancelled"
     }
 
-    /// Waits until the leader has finished or cancelled the move in progress, whoever started it.
+    /// Waits until the leader has finished or cancelled the current move, even if another client started it.
     ///
     /// - Returns: the new member, if the move was that of `old`.
     private func awaitOpenMove(of old: ServerUID) async throws -> Member? {
