@@ -2,9 +2,10 @@
 
 import unittest
 
-from hosts import BIN, free_address, until
+from hosts import BIN, free_address, run, until
 from json_client import Client
 from nodes import Nodes
+from test_lost_fleet import Archive
 
 
 class OperatorTests(unittest.TestCase):
@@ -22,6 +23,28 @@ class OperatorTests(unittest.TestCase):
             self.assertEqual(page.metric("flotilla_clusters_short"), 1)
             fleet.flotilla("cluster resize --short --size 3")
             self.assertNotIn("short", fleet.flotilla("cluster list"))
+
+    def test_a_full_node_and_the_cluster_that_it_blocks_are_shown_with_the_resource(self):
+        with Nodes("aaab", ["--memory-max-bytes", 256 << 20]) as fleet:
+            def status():
+                return fleet.flotilla("node status 2>&1")
+
+            reason = "members share a zone, and node n4 has too little memory for the member (memory-max-bytes)"
+            warning = "these nodes have too little memory or disk space for their clusters to grow: n4\n"
+            fleet.create("kv", "--members n1,n2,n3")
+            fleet.create("ballast", "--machine tree --members n4")
+            self.assertNotIn("too little", status())
+            # Data may use half of the limit, or 134 MB. A node reports a shortage when less than 4 MB of that is left.
+            run(BIN / "flotilla", "import", "-", "--cluster", "ballast", "--endpoints", fleet.endpoints,
+                "--timeout", 60, text="".join(f"/{key}\t{'v' * 50_000}\n" for key in range(2_620)))
+            with self.subTest("the node"):
+                until("the status has the warning", lambda: warning in status())
+            # A managed cluster tries to move a member to the other zone.
+            fleet.flotilla("cluster resize kv")
+            until("the list has the reason", lambda: f"\tblocked: {reason}" in fleet.flotilla("cluster list"))
+            until("the status has the reason", lambda: f"kv: blocked: {reason}" in status())
+            self.assertEqual({each["name"]: each.get("blocked") for each in fleet.json("cluster list")},
+                             {"ballast": None, "kv": reason})
 
     def test_a_move_keeps_the_intent_and_a_removal_pins(self):
         with Nodes("aaaa") as fleet:
@@ -114,6 +137,24 @@ class CandidateTests(unittest.TestCase):
         self.expect_no_members()
         self.fleet.flotilla("node rebuild n4")
         self.fleet.flotilla("member move c-1@n1 n4")
+
+    def test_stores_and_restores_are_refused_on_a_candidate_until_it_is_rebuilt(self):
+        fleet, reason = self.fleet, "node n4 is running without the data directory that the fleet expects"
+        archive = Archive(fleet, fleet.endpoints, "--clusters", "c-1")
+        until("a snapshot is archived", archive.list)
+        archive.program.kill()
+        start = f"store start private --endpoints {fleet.addresses['n4']}"
+        restore = f"flotilla-archiver restore --database {archive.database} --from c-1 --cluster copy --members n1,n4"
+        with self.subTest("store start"):
+            self.assertIn(reason, fleet.flotilla(start, status=1))
+        with self.subTest("restore"):
+            self.assertIn(f"nothing was restored: {reason}", fleet.shell(restore, status=1))
+        self.assertFalse({"private", "copy"} & {each["name"] for each in fleet.json("cluster list")})
+        fleet.flotilla("node rebuild n4")
+        fleet.wait_for("n4")
+        fleet.flotilla(start)
+        fleet.shell(restore)
+        self.assertEqual(fleet.voters("copy"), ["n1", "n4"])
 
     def test_a_decommission_does_not_report_a_candidate_as_empty(self):
         self.assertNotIn("has no members", self.fleet.flotilla("node decommission n4", status=5))
