@@ -20,6 +20,7 @@ struct PartlyDoneTests {
             let ran = await flotilla("member", "add", "kv@n2", "--timeout", "1", "--endpoints", endpoint)
             #expect(ran.exitCode == 3)
             #expect(ran.errors.contains("kv@n2 was added"))
+            #expect(ran.errors.contains("node n2 is not reachable, so its data directory was not checked"))
         }
     }
 

@@ -15,10 +15,12 @@ extension FlotillaClient {
     }
 
     /// Whether the node of a server says that it runs on a candidate disk. This needs rights on the server's cluster only.
-    package func isOnCandidate(_ server: ServerID) async throws -> Bool {
+    ///
+    /// - Returns: `nil` if this client cannot reach the node.
+    package func isOnCandidate(_ server: ServerID) async throws -> Bool? {
         let deadline = deadline(nil)
         let connected = try await reachableNodes(deadline, wanting: server.node)
-        guard let address = connected.first(where: { $0.node.name == server.node })?.address else { return false }
+        guard let address = connected.first(where: { $0.node.name == server.node })?.address else { return nil }
         return try await inspect(try ClusterName(server.name), at: address, of: server.node, deadline)?.isFromCandidate
             == true
     }

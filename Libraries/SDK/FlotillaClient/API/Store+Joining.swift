@@ -250,7 +250,8 @@ extension Store {
     /// Deletes this node's server of its own store. If the node has lost servers of earlier stores with the same name, it
     /// deletes only these at the first request.
     private func delete(_ own: Located, _ deadline: NIODeadline) async throws {
-        // A candidate disk refuses the request if it has no such server. The next step finds out whether the store is gone.
+        // A candidate disk refuses the request if it has no such server. If the store still exists, the second request
+        // throws the refusal.
         do { try await client.deleteServer(server, timeout: client.timeLeft(until: deadline)) } catch let error
             as FlotillaError
             where error.code == .refused

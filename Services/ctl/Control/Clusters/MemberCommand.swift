@@ -61,7 +61,7 @@ struct MemberCommand: ParsableCommand {
             let server = try await global.server(member, context)
             let changed = try await global.withClient(context, about: server.name) { client in
                 let cluster = client.cluster(try ClusterName(server.name), of: Counter.self)
-                try await client.checkDisk(of: server)
+                try await client.checkDisk(of: server, context)
                 let changed = try await cluster.addMember(on: server.node, role: role, waiting: !noWait)
                 if !nonVoter, !noWait {
                     do { try await cluster.waitForVote(of: changed.member) } catch {
