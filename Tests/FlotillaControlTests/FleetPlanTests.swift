@@ -56,6 +56,14 @@ import Testing
         #expect(stuck.moves.isEmpty && stuck.stuck.count == 2)
     }
 
+    @Test func `leaders are not planned onto a node that reaches no quorum`() throws {
+        var fleet = try state(leaders: ["n1", "n1"], flags: [:])
+        fleet.nodes[1].peers = [0, 2].map {
+            .init(name: fleet.nodes[$0].node.name, address: fleet.nodes[$0].node.address, isUp: false, values: [])
+        }
+        #expect(targets(LeaderPlan(away: try NodeName("n1"), in: fleet)) == ["n3", "n3"])
+    }
+
     @Test func `members are not planned onto a candidate disk, or beyond a node's memory`() throws {
         func moves(_ change: (inout NodeOverview) -> Void) throws -> Int {
             let old = try state(leaders: Array(repeating: "n1", count: 8), flags: [:])

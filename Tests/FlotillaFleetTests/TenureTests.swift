@@ -20,6 +20,12 @@ import Testing
         #expect(tenure.obstacle(at: at(61)) == "the copy to n0 was cancelled, because c@n0 makes no progress")
     }
 
+    @Test func `a copy whose snapshot cannot be sent stalls with that reason`() {
+        var tenure = fresh
+        for second in [0, 59] { tenure.observe([(member, .hindered(reason: "no snapshot"))], at: at(second)) }
+        #expect([59, 60].map { tenure.stalled(at: at($0)) } == [[:], [member.uid: "no snapshot"]])
+    }
+
     @Test func `a copy may wait for any time, but ends immediately when it is refused`() {
         var tenure = fresh
         for second in [0, 600] { tenure.observe([(member, .waiting)], at: at(second)) }

@@ -107,6 +107,11 @@ struct HealingFramesTests {
         #expect(Roster([old, row]) == Roster([row]) && Roster([row, old]) == Roster([row]) && row.versions["m5"] == 2)
     }
 
+    @Test func `an upgrade asks no release for a format level that it does not know`() {
+        let levels = (2...6).map { Release(major: 0, minor: $0).formatLevel }
+        #expect(levels == [.original, .moves, .healing, .histories, .histories])
+    }
+
     @Test func `no user can name a catalogue`() {
         #expect(throws: NameError.self) { try ClusterName(ClusterName(catalogue: id).description) }
     }
