@@ -38,7 +38,7 @@ import Testing
     @Test(arguments: ["flotilla", "flotilla-node", "flotilla-archiver", "flotilla-exporter"])
     func `every program tells its version`(program: String) async throws {
         let ran = try await EndToEndTests.run(program, ["--version"])
-        #expect(ran.status == 0 && ran.output == "\(Release.current)\n")
+        #expect(ran.status == 0 && ran.output == "\(Release.current).\(Release.currentPatch)\n")
     }
 
     @Test(arguments: [

@@ -39,7 +39,7 @@ struct ExitCodeTests {
     func version() async {
         let ran = await flotilla("--version")
         #expect(ran.exitCode == 0)
-        #expect(ran.output == "\(Release.current)\n")
+        #expect(ran.output == "\(Release.current).\(Release.currentPatch)\n")
     }
 
     @Test(

@@ -73,7 +73,7 @@ struct FlotillaCommand: ParsableCommand {
             4: No leader or no connection. Nothing was done.
             5: Incomplete output: a node did not respond, or writing the output failed.
             """,
-        version: "\(Release.current)",
+        version: Release.currentVersion,
         subcommands: [
             ClusterCommand.self, MemberCommand.self, ServerCommand.self, NodeCommand.self,
             UpgradeCommand.self, StoreCommand.self, LeaderCommand.self, TransferLeadershipCommand.self,

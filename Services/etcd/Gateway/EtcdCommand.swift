@@ -22,7 +22,7 @@ package struct EtcdCommand: AsyncParsableCommand {
             You can also set every option with an environment variable: FLOTILLA_ followed by the option's name in \
             upper case, as in FLOTILLA_LOG_LEVEL.
             """,
-        version: "\(Release.current)")
+        version: Release.currentVersion)
 
     @Option(help: "The nodes to connect to, separated by commas. Other nodes are discovered (default 127.0.0.1:7401).")
     var endpoints: String?

@@ -23,7 +23,7 @@ package struct NodeCommand: AsyncParsableCommand {
             FLOTILLA_CLUSTER_SETTINGS or the key cluster-settings; these take lists. Options override the environment, \
             and the environment overrides the file.
             """,
-        version: "\(Release.current)")
+        version: Release.currentVersion)
 
     @Option(help: "The node's name, which is recorded in the data directory and can't be changed.") var name: String?
     @Option(help: "The HOST:PORT to listen on. With port 0, the system chooses a free port.") var listen: String?

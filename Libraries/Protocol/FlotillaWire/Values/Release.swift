@@ -13,6 +13,10 @@ public struct Release: Comparable, Sendable, CustomStringConvertible {
 
     /// The release of this code. Nodes of the first release can't tell theirs.
     public static let current = Release(major: 0, minor: 5)
+    /// Patch releases change no format or protocol, so nodes do not exchange this number.
+    package static let currentPatch = 0
+    /// What `--version` prints.
+    package static var currentVersion: String { "\(current).\(currentPatch)" }
 
     /// The highest format level that both this release and the current release know.
     package var formatLevel: FormatLevel {

@@ -39,7 +39,7 @@ struct ArchiverCommand: ParsableCommand {
             Exit codes: 0 success; 1 rejected, not found, or corrupted data; 2 invalid usage; 3 the outcome is \
             unknown; 4 no leader or no connection; 5 the output could not be written.
             """,
-        version: "\(Release.current)",
+        version: Release.currentVersion,
         subcommands: [
             RunCommand.self, ListCommand.self, VerifyCommand.self, PruneCommand.self, RemoveCommand.self,
             ExportCommand.self,
