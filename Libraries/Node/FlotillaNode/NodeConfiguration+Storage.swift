@@ -11,6 +11,7 @@ extension NodeConfiguration {
         settings.maxTotalBytes = UInt64(clamping: walTotalBytes)
         settings.preparedFiles = walPreparedFiles
         settings.filesBehind = kernel.logFilesBehind
+        settings.recoveryBytes = kernel.memoryTableBytes
         settings.syncMethod = walSyncMethod
         settings.commandBytes = kernel.commandBytes
         return settings

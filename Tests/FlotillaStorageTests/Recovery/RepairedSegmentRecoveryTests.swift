@@ -44,7 +44,7 @@ import Testing
         #expect(node.lost.isEmpty, "\(node.lost)")
         let server = try #require(node.servers.first)
         #expect(server.files?.segments.segments.map(\.number) == [1, 2, 5, 4])
-        #expect(server.table.firstIndex == 4 && server.table.lastIndex == 10)
+        #expect(server.table.isEmpty && server.files?.segments.lastIndex(behind: .zero) == 10)
         #expect(server.termRuns.map(\.term) == [1, 2])
     }
 }

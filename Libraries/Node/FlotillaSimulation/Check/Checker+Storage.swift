@@ -22,6 +22,16 @@ extension Checker {
         return lines(segments, on: host, from: LogIndex(1), to: end, base: server.snapshot.index)
     }
 
+    /// A restart must not load the entries of a server's last flush into memory again.
+    func checkLoadedEntries(of server: RecoveredServer, on host: Int) {
+        guard !world.computers[host].isDamaged, let segment = server.files?.segments.segments.last,
+            segment.kind == .flushed,
+            server.table.contains(segment.last),
+            server.termRuns.last(where: { $0.first <= segment.last })?.term == segment.termRuns.last?.term
+        else { return }
+        world.fail(.bound, "\(server.creation.id) loads entry \(segment.last) at a restart, although a segment has it")
+    }
+
     /// Returns an entry that is unreadable in a server's segments, as other logs have it. A leader can commit such an
     /// entry before it finds the damage.
     func damagedLine(of server: HostedServer, at index: LogIndex, _ truth: ClusterTruth) -> LogLine? {

@@ -249,6 +249,7 @@ package final class Checker {
     func recovered(_ recovered: RecoveredNode, on host: Int, node: NodeID, incarnation: Incarnation) {
         for server in recovered.servers { durable.recovered(server, stored: storedLines(of: server, on: host)) }
         checkRecovery(recovered, of: node, on: host)
+        for server in recovered.servers { checkLoadedEntries(of: server, on: host) }
         // An old copy of a disk lacks the promises made since the copy. The other nodes must notice that.
         guard !world.computers[host].isOldCopy else { return }
         if let before = incarnations[node], incarnation <= before {

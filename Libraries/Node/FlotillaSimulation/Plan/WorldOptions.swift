@@ -165,6 +165,7 @@ package struct WorldOptions: Equatable, Sendable {
         configuration.flushBytes = flushBytes
         configuration.memoryTableBytes = memoryTableBytes
         configuration.logFilesBehind = logFilesBehind
+        configuration.logFileBytes = walFileBytes
         if flushesInTurns, logFilesBehind > 1 {
             configuration.logFilesBehind = 1
             (configuration.extraLogFiles, configuration.serversPerExtraLogFile) = (logFilesBehind - 1, 1)
@@ -192,6 +193,7 @@ package struct WorldOptions: Equatable, Sendable {
         settings.fileBytes = UInt64(walFileBytes)
         settings.preparedFiles = walPreparedFiles
         settings.filesBehind = logFilesBehind
+        settings.recoveryBytes = walFileBytes
         if let walSpareFiles {
             settings.maxTotalBytes = UInt64((logFilesBehind + 2 * walPreparedFiles + walSpareFiles) * walFileBytes)
         }

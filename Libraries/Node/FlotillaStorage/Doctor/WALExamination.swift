@@ -18,7 +18,7 @@ struct WALExamination {
     init(directory: String, nodeID: NodeID, bases: [ServerUID: RecoveredBase], files: AsyncFiles) {
         self.directory = directory
         self.files = files
-        reader = WALReader(directory: directory, nodeID: nodeID, bases: bases, keepsEntries: false, files: files)
+        reader = WALReader(directory: directory, nodeID: nodeID, bases: bases, filter: .nothing, files: files)
     }
 
     /// Whether the log says that a server was deleted.

@@ -50,15 +50,15 @@ struct WALReader {
 
     /// - Parameters:
     ///   - bases: what each server has in snapshots and segments.
-    ///   - keepsEntries: whether to keep the entries in memory, or only to verify them.
+    ///   - filter: which entries to keep in memory. All entries are verified.
     init(
-        directory: String, nodeID: NodeID, bases: [ServerUID: RecoveredBase], keepsEntries: Bool, files: AsyncFiles
+        directory: String, nodeID: NodeID, bases: [ServerUID: RecoveredBase], filter: EntryFilter, files: AsyncFiles
     ) {
         self.directory = directory
         self.nodeID = nodeID
         self.files = files
         position = WALPosition(nodeID: nodeID)
-        replay = WALReplay(bases: bases, keepsEntries: keepsEntries)
+        replay = WALReplay(bases: bases, filter: filter)
     }
 
     /// Records damage.

@@ -11,12 +11,11 @@ struct WALReplay {
     /// What each server has in snapshots and segments.
     private let bases: [ServerUID: RecoveredBase]
 
-    /// Whether to keep the entries, or only their indexes and terms.
-    private let keepsEntries: Bool
+    private var filter: EntryFilter
 
-    init(bases: [ServerUID: RecoveredBase] = [:], keepsEntries: Bool = true) {
+    init(bases: [ServerUID: RecoveredBase] = [:], filter: EntryFilter = .all) {
         self.bases = bases
-        self.keepsEntries = keepsEntries
+        self.filter = filter
     }
 
     /// The oldest file that is needed, by the newest record that says so; 0 before the first one.
@@ -107,7 +106,7 @@ struct WALReplay {
         case .serverCreated(let creation):
             guard let known = servers[creation.uid] else {
                 servers[creation.uid] = RecoveredServer(
-                    creation: creation, base: bases[creation.uid] ?? RecoveredBase(), keepsEntries: keepsEntries)
+                    creation: creation, base: bases[creation.uid] ?? RecoveredBase())
                 break
             }
             if known.creation != creation { return report(.recordPayload, creation.uid) }
@@ -125,7 +124,10 @@ struct WALReplay {
         guard nodeState.isLive(record.uid) else {
             return nodeState.isLost(record.uid) ? nil : report(.unknownServer, record.uid)
         }
-        guard servers[record.uid]?.append(record, runs: runs, configurations: configurations) ?? false else {
+        let first = filter.firstIndex(toLoad: record)
+        guard
+            servers[record.uid]?.append(record, runs: runs, configurations: configurations, loadingFrom: first) ?? false
+        else {
             return report(.gap, record.uid, record.first...record.last)
         }
         if let missing = servers[record.uid]?.missing { gap = (record.uid, missing) }

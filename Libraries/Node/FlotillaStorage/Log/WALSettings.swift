@@ -24,6 +24,8 @@ public struct WALSettings: Sendable {
     public var preparedFiles = 2
     /// How many full files may wait for a quiet server (`wal-max-files-behind`).
     package var filesBehind = 0
+    /// How many bytes of entries recovery loads before it knows which entries are needed.
+    package var recoveryBytes = Int.max
     /// The maximum size of a batch in bytes, unless a single entry is longer.
     public var batchBytes = 4 << 20
     /// How writes are made durable (`wal-sync-method`).

@@ -3,27 +3,21 @@ import NIOCore
 
 /// The entries of one server that recovery has collected from the write-ahead log.
 ///
-/// A reader that does not start a node, such as the doctor, only needs to know which entries there are. For that, the
-/// bytes need not be kept in memory.
+/// Entries that an `EntryFilter` omits count as present, but their bytes are not in memory.
 struct RecoveredEntries {
-    /// The entries; empty if their bytes are not kept.
+    /// The entries after the last omitted entry.
     let table: MemoryTable
-    private let keepsBytes: Bool
     /// The index of the first entry. If there is none, the index that the first one must have.
     private(set) var firstIndex: LogIndex
     /// The index of the last entry. If there is none, the index before `firstIndex`.
     private(set) var lastIndex: LogIndex
 
     /// No entries yet. The first one must directly follow `base`.
-    init(after base: LogIndex, keepsBytes: Bool) {
+    init(after base: LogIndex) {
         table = MemoryTable(after: base)
-        self.keepsBytes = keepsBytes
         firstIndex = base.next
         lastIndex = base
     }
-
-    /// An empty collection of the same kind. Its first entry must directly follow `base`. This one stays as it is.
-    func emptied(after base: LogIndex) -> RecoveredEntries { RecoveredEntries(after: base, keepsBytes: keepsBytes) }
 
     /// Removes the entries from an index on. The index may be below `firstIndex`, in segments.
     mutating func truncate(from index: LogIndex) {
@@ -32,7 +26,7 @@ struct RecoveredEntries {
             reset(after: index.previous)
             return
         }
-        if keepsBytes { table.truncate(from: index) }
+        if index >= table.firstIndex { table.truncate(from: index) } else { table.reset(after: index.previous) }
         lastIndex = index.previous
     }
 
@@ -44,15 +38,21 @@ struct RecoveredEntries {
     }
 
     /// Adds the entries of a record from `first` on, which must directly follow the last entry here.
-    mutating func append(_ record: EntriesRecord, from first: LogIndex) {
-        if keepsBytes { table.append(record.bytes(from: first), first: first, count: record.last - first + 1) }
+    mutating func append(_ record: EntriesRecord, from first: LogIndex, loadingFrom firstLoaded: LogIndex) {
+        let start = min(max(first, firstLoaded), record.last.next)
+        if start > first { table.reset(after: start.previous) }
+        if start <= record.last {
+            table.append(record.bytes(from: start), first: start, count: record.last - start + 1)
+        }
         lastIndex = record.last
     }
 
     /// Adds the entries of another collection from `first` on, which must directly follow the last entry here.
     mutating func append(_ other: RecoveredEntries, from first: LogIndex) {
-        if keepsBytes {
-            for region in other.table.regions(from: first, through: other.lastIndex) {
+        let start = max(first, other.table.firstIndex)
+        if start > first { table.reset(after: start.previous) }
+        if start <= other.lastIndex {
+            for region in other.table.regions(from: start, through: other.lastIndex) {
                 table.append(region.bytes, first: region.first, count: region.count)
             }
         }

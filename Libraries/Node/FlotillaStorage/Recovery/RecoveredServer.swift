@@ -38,11 +38,11 @@ public struct RecoveredServer {
     /// Whether the server had a different log, which its snapshot has replaced.
     private(set) var wasSuperseded = false
 
-    init(creation: ServerCreation, base: RecoveredBase = RecoveredBase(), keepsEntries: Bool = true) {
+    init(creation: ServerCreation, base: RecoveredBase = RecoveredBase()) {
         self.creation = creation
         snapshot = base.snapshot
         snapshotConfiguration = base.snapshotConfiguration
-        entries = RecoveredEntries(after: base.lastIndex, keepsBytes: keepsEntries)
+        entries = RecoveredEntries(after: base.lastIndex)
         termRuns = base.termRuns
         configurations = [(.zero, creation.initial)] + base.configurations
         baseTime = base.lastTime
@@ -75,10 +75,10 @@ extension RecoveredServer {
     /// had newer entries of the server already.
     mutating func append(
         _ record: EntriesRecord, runs: [(first: LogIndex, term: Term)],
-        configurations new: [(index: LogIndex, configuration: ClusterConfiguration)]
+        configurations new: [(index: LogIndex, configuration: ClusterConfiguration)], loadingFrom firstLoaded: LogIndex
     ) -> Bool {
         let later = takeParts(behind: record.first)
-        guard add(record, runs: runs, configurations: new) else { return false }
+        guard add(record, runs: runs, configurations: new, loadingFrom: firstLoaded) else { return false }
         // All that follows the entries in the log was to be written again too, but a crash may have prevented that.
         for part in later.reversed() {
             guard continues(with: part) else { break }
@@ -89,7 +89,7 @@ extension RecoveredServer {
 
     private mutating func add(
         _ record: EntriesRecord, runs: [(first: LogIndex, term: Term)],
-        configurations new: [(index: LogIndex, configuration: ClusterConfiguration)]
+        configurations new: [(index: LogIndex, configuration: ClusterConfiguration)], loadingFrom firstLoaded: LogIndex
     ) -> Bool {
         let known = sharedWithTable(record, runs, behind: sharedWithSegments(record, runs))
         if record.first <= snapshot.index, snapshot.index <= record.last {
@@ -112,7 +112,7 @@ extension RecoveredServer {
             if run.term != termRuns.last?.term { termRuns.append((max(run.first, first), run.term)) }
             term = run.term
         }
-        entries.append(record, from: first)
+        entries.append(record, from: first, loadingFrom: firstLoaded)
         configurations.append(contentsOf: new.filter { $0.index >= first })
         return true
     }
@@ -179,7 +179,7 @@ extension RecoveredServer {
             }
             let end = before.entries.lastIndex
             guard index <= end.next else {
-                entries = entries.emptied(after: index.previous)
+                entries = RecoveredEntries(after: index.previous)
                 termRuns = []
                 configurations.removeAll { $0.index >= index }
                 break
@@ -225,7 +225,7 @@ extension RecoveredServer {
     private mutating func leaveGap(before first: LogIndex) {
         if beforeGaps.isEmpty || entries.lastIndex >= entries.firstIndex {
             beforeGaps.append((entries, termRuns))
-            entries = entries.emptied(after: first.previous)
+            entries = RecoveredEntries(after: first.previous)
         }
         begin(after: first.previous)
     }
@@ -240,7 +240,7 @@ extension RecoveredServer {
             termRuns.removeLast()
         }
         guard end < entries.lastIndex else { return }
-        if beforeGaps.isEmpty { beforeGaps = [(entries.emptied(after: end), termRuns)] }
+        if beforeGaps.isEmpty { beforeGaps = [(RecoveredEntries(after: end), termRuns)] }
         begin(after: first.previous)
     }
 

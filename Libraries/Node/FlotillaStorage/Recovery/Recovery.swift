@@ -23,12 +23,12 @@ public struct Recovery {
     private var progress: @Sendable (RecoveryProgress) -> Void = { _ in }
 
     private init(
-        settings: WALSettings, nodeID: NodeID, bases: [ServerUID: RecoveredBase], files: AsyncFiles
+        settings: WALSettings, nodeID: NodeID, bases: [ServerUID: RecoveredBase], filter: EntryFilter, files: AsyncFiles
     ) {
         self.settings = settings
         self.files = files
         reader = WALReader(
-            directory: settings.directory, nodeID: nodeID, bases: bases, keepsEntries: true, files: files)
+            directory: settings.directory, nodeID: nodeID, bases: bases, filter: filter, files: files)
     }
 
     /// Reads only the write-ahead log of a node, on the executor of the calling task.
@@ -38,7 +38,7 @@ public struct Recovery {
         settings: WALSettings, nodeID: NodeID, bases: [ServerUID: RecoveredBase] = [:], files: AsyncFiles
     ) async throws(StorageError) -> sending RecoveredNode {
         try settings.validate()
-        var recovery = Recovery(settings: settings, nodeID: nodeID, bases: bases, files: files)
+        var recovery = Recovery(settings: settings, nodeID: nodeID, bases: bases, filter: .all, files: files)
         try await recovery.read()
         return recovery.result(recovery.reader.replay.sortedServers)
     }
@@ -54,16 +54,44 @@ public struct Recovery {
     ) async throws(StorageError) -> sending RecoveredNode {
         try settings.validate()
         let contents = try await ServersDirectory(of: dataDirectory, files: files).load(progress)
-        var recovery = Recovery(
-            settings: settings, nodeID: nodeID, bases: contents.servers.mapValues(\.base), files: files)
-        recovery.progress = progress
-        for damage in contents.damages { recovery.reader.add(damage) }
-        try await recovery.read()
-        var node = recovery.result(with: contents)
+        var node = try await replay(
+            onto: contents, settings: settings, nodeID: nodeID, files: files, progress: progress)
         node.approvals = try await read(SettingsFile(.approvals, in: dataDirectory, files: files), &node.report)
         node.roster = try await read(SettingsFile(.roster, in: dataDirectory, files: files), &node.report)
         node.formatLevel = try await NodeIdentity.read(.data, in: dataDirectory, files: files)?.level ?? .original
         return node
+    }
+
+    /// Reads the write-ahead log, and reads it again if the first `EntryFilter` has omitted a needed entry.
+    private static func replay(
+        onto contents: ServersDirectory.Contents, settings: WALSettings, nodeID: NodeID, files: AsyncFiles,
+        progress: @escaping @Sendable (RecoveryProgress) -> Void
+    ) async throws(StorageError) -> sending RecoveredNode {
+        var contents = contents
+        var filter = EntryFilter(trusting: contents.servers, budget: settings.recoveryBytes)
+        var needed: [ServerUID: LogIndex] = [:]
+        while true {
+            var recovery = Recovery(
+                settings: settings, nodeID: nodeID, bases: contents.servers.mapValues(\.base), filter: filter,
+                files: files)
+            recovery.progress = progress
+            for damage in contents.damages { recovery.reader.add(damage) }
+            try await recovery.read()
+            let servers = recovery.reader.replay.sortedServers.filter {
+                !recovery.reader.replay.isDamaged($0.creation.uid)
+            }
+            if servers.allSatisfy({ $0.table.firstIndex <= contents.firstNeededIndex(of: $0) }) {
+                return recovery.result(with: contents)
+            }
+            for server in servers {
+                let uid = server.creation.uid
+                await contents.servers[uid]?.findDeadEntries(using: files)
+                // The indexes only decrease, so the loop ends even if the disk returns different data each time.
+                let first = contents.firstNeededIndex(of: server)
+                needed[uid] = min(first, needed[uid] ?? first)
+            }
+            filter = EntryFilter(exactly: needed)
+        }
     }
 
     private static func read<Contents>(

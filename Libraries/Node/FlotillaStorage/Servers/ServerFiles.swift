@@ -8,6 +8,8 @@ package struct ServerFiles: Sendable {
     package var snapshots: SnapshotSet
     /// The metadata of the newest snapshot; `nil` without one.
     package var metadata: SnapshotMetadata?
+    /// The first entry after the segments that the snapshot needs or does not cover; `nil` before `findDeadEntries`.
+    var firstUnflushedLiveIndex: LogIndex?
 
     package init(uid: ServerUID, directory: SnapshotDirectory) {
         segments = SegmentSet(uid: uid)
@@ -164,7 +166,7 @@ extension ServerFiles {
 
     /// Hides the entries in segments that are no longer in the log, now that the write-ahead log has been read.
     mutating func reconcile(with server: RecoveredServer) {
-        segments.truncate(from: server.entries.firstIndex)
+        segments.truncate(from: min(server.table.firstIndex, firstNeededIndex(of: server)))
         snapshots = snapshots.belonging(to: server.creation.clusterID)
     }
 }
