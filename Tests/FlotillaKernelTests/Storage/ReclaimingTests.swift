@@ -71,6 +71,22 @@ import Testing
         #expect(await files.get("k", on: 1) == Self.value)
     }
 
+    @Test(arguments: [false, true])
+    func `a server that restarts often gives back dead segments`(hasSnapshot: Bool) async throws {
+        let files = try await started(interval: .seconds(60))
+        let old = try #require(files.fleet.server("c", on: 1))
+        for number in 0..<20 { #expect(await files.put(number == 0 ? "kept" : "k", Self.value)) }
+        files.fleet[1].kernel.startFlush(of: old, through: old.applied)
+        await files.run(milliseconds: 1_100)
+        if hasSnapshot { await files.snapshot(on: 1) }
+        try #require(old.storage.segments.fileBytes > 400_000)
+        files.fleet.kill(files.fleet[1])
+        try await files.restart(1)
+        let server = try #require(files.fleet.server("c", on: 1))
+        #expect(await files.run(atMost: hasSnapshot ? 500 : 6_000) { server.storedBytes < 3 * 20_000 })
+        #expect(await files.get("kept", on: 1) == Self.value)
+    }
+
     /// None of them writes enough for a snapshot of its own, and no round ends by time.
     @Test func `many busy clusters share the log of a few`() async throws {
         let names = (0..<20).map { "c\($0)" }

@@ -68,6 +68,8 @@ extension Kernel {
         server.applied = file.index
         server.appliedTerm = file.term
         server.storage.wantsCompaction = true
+        // The count is not stored, so a node that restarts often would never reach a major compaction.
+        server.storage.minorCompactions = configuration.minorCompactions
         guard server.failure == nil else { return }
         server.storage.isMachineMissing = true
         restoreMachine(of: server, from: file, nil)

@@ -34,8 +34,14 @@ extension Kernel {
             if endRound(round, of: server) { server.storage.reclaimedAt = server.applied }
         }
         guard server.mayReclaim, server.storedBytes > server.storagePolicy.idleSlackBytes else { return }
-        server.storage.round = ReclaimRound(
-            index: server.applied, began: now, nodeBytes: appliedBytes, length: 75 + Int(random.next() % 26))
+        var length = 75 + Int(random.next() % 26)
+        if server.storage.hasRecoveredSegments {
+            // A node that restarts often would never finish a whole round. The live data is known only after the replay.
+            guard server.applied >= server.restart.applied else { return }
+            server.storage.hasRecoveredSegments = false
+            length /= 25
+        }
+        server.storage.round = ReclaimRound(index: server.applied, began: now, nodeBytes: appliedBytes, length: length)
     }
 
     /// Has idle servers look at their waste again, because the disk has become tight.
@@ -77,9 +83,9 @@ extension Kernel {
     }
 
     /// - Parameter index: the log through here is not kept as a tail.
-    private func reclaim(of server: HostedServer, through index: LogIndex) {
+    func reclaim(of server: HostedServer, through index: LogIndex) {
         server.counters.reclaims += 1
-        server.storage.tailLimit = index
+        server.storage.tailLimit = max(server.storage.tailLimit, index)
         server.storage.minorCompactions = configuration.minorCompactions
         // The rest follows when the snapshot is durable.
         guard server.applied <= server.storage.floor?.index ?? .zero else { return takeSnapshotSoon(of: server) }

@@ -36,6 +36,8 @@ package struct ServerStorage {
     @Indirect var unreadCompactions: (count: Int, segment: UInt64?)?
     /// The current round; `nil` while there is nothing to reclaim.
     @Indirect var round: ReclaimRound?
+    /// Whether the server had segments when the node started, and no round has begun since.
+    var hasRecoveredSegments: Bool
     /// The server has given back what it could when it had applied through here.
     var reclaimedAt = LogIndex.zero
     /// The tail of the log does not go back to this index.
@@ -112,6 +114,7 @@ package struct ServerStorage {
         segments = files?.segments ?? SegmentSet(uid: uid)
         snapshots =
             files?.snapshots ?? SnapshotSet(directory: SnapshotDirectory(path: "", server: uid, cluster: cluster))
+        hasRecoveredSegments = files?.segments.segments.isEmpty == false
         floor = snapshots.newestSnapshot
         self.flushed = flushed
     }
