@@ -67,20 +67,32 @@ struct Capacity {
         room.disk = disk(states, written: applied &- appliedAtMeasurement, at: now)
     }
 
+    /// The largest member that fits in place of an existing member. Sizes are estimates, so an eighth is kept free.
+    func capacity(replacing old: MemberSize, storedBytes: Int) -> MemberSize {
+        let memory = room.memory.map {
+            old.memoryBytes + max($0.freeBytes / 8 * 7, min($0.smallBytes, $0.bytesWithReserve))
+        }
+        // If many members fill the disk together, none of them frees the whole reserve. Each that has shrunk contributes.
+        let disk = measurement.disk.map {
+            max(($0.freeBytes + storedBytes - diskReserve) / 8 * 7, old.diskBytes / 4 * 3)
+        }
+        return MemberSize(memoryBytes: memory ?? .max, diskBytes: disk ?? .max)
+    }
+
     private mutating func memory(_ states: StateLedger, restoring: Int, awaited: Int, at now: Instant) -> Room.Space? {
         guard let plan else { return nil }
         let resident = measurement.residentBytes ?? 0
         let used = states.bytes + restoring
         let free = plan.states - used
+        let residentFree = plan.resident(withStates: used) - resident
         var space = Room.Space(
-            freeBytes: min(free, plan.restartLevel - states.peakBytes, plan.resident - resident),
+            freeBytes: min(free, plan.restartLevel - states.peakBytes, residentFree),
             bytesWithReserve: min(plan.statesWithReserve - states.peakBytes, plan.residentWithReserve - resident),
             smallBytes: plan.smallState)
         let lacking = states.bytes + awaited - plan.statesWithReserve
         let historyBlocksServer = awaited > 0 && lacking > 0 && lacking <= states.historyBytes
-        if used > plan.historyLevel || historyBlocksServer {
-            space.limitHistory(of: states, to: plan.history, isUsedUp: historyBlocksServer || free < plan.states / 32)
-        }
+        let isUsedUp = historyBlocksServer || min(free, residentFree) < plan.states / 32
+        if isUsedUp || used > plan.historyLevel { space.limitHistory(of: states, to: plan.history, isUsedUp: isUsedUp) }
         memoryShortSince = space.freeBytes < plan.states / 32 ? memoryShortSince ?? now : nil
         space.isFreeing =
             (space.historyBytes > 0 || free > space.freeBytes) && now - (memoryShortSince ?? now) < Self.memoryPatience

@@ -31,11 +31,14 @@ package struct MemoryPlan: Sendable {
     var answers: Int { limit / 16 }
     package var uploads: Int { limit / 16 }
     package var segmentIndexes: Int { limit / 32 }
+    package var connections: Int { limit / 8 }
     var replay: Int { limit / 32 }
 
     // MARK: The whole process
 
-    /// Above these, large clusters and then all clusters stop growing, whatever the machines estimate.
-    var resident: Int { limit / 100 * 85 }
+    /// Above this, large clusters stop growing, whatever the machines estimate: 85 % with full states, and up to 91 %.
+    /// Deleted data can leave gaps in the heap that stay resident, and only new data reuses these gaps.
+    func resident(withStates bytes: Int) -> Int { limit / 100 * 85 + max(0, states - bytes) / 8 }
+    /// Above this, all clusters stop growing.
     var residentWithReserve: Int { limit / 100 * 93 }
 }
