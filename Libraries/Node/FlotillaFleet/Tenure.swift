@@ -37,6 +37,7 @@ package struct Tenure {
     private static let backOff = 10
 
     package let term: Term
+    package var starved = StarvedMembers()
     private let since: Instant
     /// How long a new member may make no progress, and how long a new leader is left alone.
     private let patience: Duration

@@ -1,0 +1,69 @@
+import FlotillaConsensus
+import FlotillaWire
+
+/// Decides what a leader does for members that lack the memory or the disk space to catch up.
+///
+/// Such a member cannot apply the deletions that would free its resources. Once the cluster's data fits in place of the
+/// member, the leader takes a snapshot of that data, and then replaces the member with an empty member on the same node.
+/// Until then the member keeps its vote and its data.
+package struct StarvedMembers: Sendable {
+    package enum Step: Equatable, Sendable { case wait, takeSnapshot, replace }
+
+    /// The state of the leader.
+    package struct Leader: Sendable {
+        let size: MemberSize
+        let applied: LogIndex
+        let snapshot: LogIndex
+
+        package init(size: MemberSize, applied: LogIndex, snapshot: LogIndex) {
+            self.size = size
+            self.applied = applied
+            self.snapshot = snapshot
+        }
+    }
+
+    private struct Stall {
+        let member: ServerUID
+        let applied: LogIndex
+        let since: Instant
+        /// The leader's applied index since which its data has fitted.
+        var fitsSince: LogIndex?
+    }
+
+    /// How long a member must have applied nothing.
+    private static let patience = Duration.seconds(10)
+    /// How long a node may need to free the disk space of replaced members.
+    private static let freeingTime = Duration.seconds(60)
+    /// Sizes are estimates, so a new member may starve too. It is replaced after this time, or after further deletions.
+    private static let backOff = Duration.seconds(600)
+
+    private var stalls: [NodeID: Stall] = [:]
+    private var replaced: [NodeID: (member: ServerUID, bytes: Int, at: Instant)] = [:]
+
+    package init() {}
+
+    package mutating func step(for report: StarvationReport, from node: NodeID, leader: Leader, at now: Instant) -> Step
+    {
+        let member = report.member.server
+        var stall = Stall(member: member, applied: report.applied, since: now)
+        if let known = stalls[node], known.member == member, known.applied == report.applied { stall = known }
+        let fits = leader.size - report.capacity == .zero
+        stall.fitsSince = fits ? stall.fitsSince ?? leader.applied : nil
+        stalls[node] = report.applied < leader.applied ? stall : nil
+        guard let index = stall.fitsSince, now - stall.since >= Self.patience else { return .wait }
+        // An older snapshot or the whole log would bring the deleted data back.
+        guard leader.snapshot >= index else { return .takeSnapshot }
+        guard leader.size.diskBytes >= report.spareDiskBytes else { return .wait }
+        let bytes = leader.size.memoryBytes + leader.size.diskBytes
+        if let last = replaced[node], last.member != member, now - last.at < Self.backOff, bytes >= last.bytes / 4 * 3 {
+            return .wait
+        }
+        replaced[node] = (member, bytes, now)
+        return .replace
+    }
+
+    /// Whether a node's lack of disk space is expected to end, because its starved member was just replaced.
+    package func isFreeingSpace(on node: NodeID, at now: Instant) -> Bool {
+        replaced[node].map { now - $0.at < Self.freeingTime } ?? false
+    }
+}

@@ -1,0 +1,36 @@
+import NIOCore
+
+/// Tells a leader that a member applies nothing because its node lacks memory or disk space.
+package struct StarvationReport: Equatable, Sendable, WireCodable {
+    /// The sender, which may not know yet that it was removed.
+    package let member: Stray
+    package let applied: LogIndex
+    /// The largest new member that would fit in place of the sender.
+    package let capacity: MemberSize
+    /// Data below this size fits beside the sender's files, so a replacement would not help.
+    package let spareDiskBytes: UInt64
+
+    package init(member: Stray, applied: LogIndex, capacity: MemberSize, spareDiskBytes: UInt64) {
+        self.member = member
+        self.applied = applied
+        self.capacity = capacity
+        self.spareDiskBytes = spareDiskBytes
+    }
+
+    package func encode(into buffer: inout ByteBuffer) {
+        member.encode(into: &buffer)
+        buffer.writeLittle(applied.rawValue)
+        capacity.encode(into: &buffer)
+        buffer.writeLittle(spareDiskBytes)
+        buffer.writeHistories([member.history])
+    }
+
+    package init(from reader: inout WireReader) throws(WireError) {
+        var members = [try Stray(from: &reader)]
+        applied = try reader.index()
+        capacity = try MemberSize(from: &reader)
+        spareDiskBytes = try reader.integer()
+        try reader.readHistories(of: &members, \.history)
+        member = members[0]
+    }
+}
