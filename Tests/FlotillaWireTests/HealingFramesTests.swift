@@ -73,6 +73,10 @@ struct HealingFramesTests {
         let messages: [HealingMessage] = [
             .report(report), .chosenLeader(uid, Term(3)), .strays([Stray(cluster: id, server: uid, term: Term(1))]),
             .obsolete([uid]),
+            .starved(
+                StarvationReport(
+                    member: Stray(cluster: id, server: uid, term: Term(1), history: HistoryID(rawValue: 4)),
+                    applied: LogIndex(2), capacity: MemberSize(memoryBytes: 3, diskBytes: 5), spareDiskBytes: 6)),
             .dutyQuery(round: 1), .duties([Duty(cluster: ClusterName(catalogue: id), member: nil)], round: 1),
             .censusQuery(ballot, electorate: 9, page: 2), .censusPage(ballot, CensusPage(rows: [row])),
             .catalogueRequest(id, batch, [name]),

@@ -34,7 +34,8 @@ extension Kernel {
                         NamedValue("queued_bytes", UInt64(queuedBytes(for: peer))),
                     ])
             },
-            servers: rest.prefix(count).map { $0.show() }, histograms: [commitLatency], more: rest.count > count,
+            servers: rest.prefix(count).map { $0.show() }, histograms: [commitLatency, disk.syncLatency],
+            more: rest.count > count,
             dataDirectory: configuration.dataDirectory, zone: configuration.zone, release: .current)
         result.room = room.capacity.room
         return result

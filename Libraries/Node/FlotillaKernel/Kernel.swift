@@ -79,6 +79,7 @@ public final class Kernel {
         /// Events for the log of the process.
         public var events: [KernelEvent] = []
         package var healing: [HealingEvent] = []
+        package var audits: [AuditRecord] = []
         package var warnings: [MachineWarning] = []
     }
 
@@ -171,6 +172,7 @@ public final class Kernel {
     var access: AccessRules?
     /// What the access file did not allow.
     var forbidden = LineLimit()
+    var auditTrail = AuditTrail()
     /// All other nodes that are known. Several may have one name: a node with an empty disk gets a new identity.
     var peers: [Peer] = []
     /// Those of `peers` whose identity is known.
@@ -409,7 +411,7 @@ public final class Kernel {
     // MARK: Metrics
 
     /// From a tenth of a millisecond to ten seconds, in nanoseconds.
-    private static let latencyBounds: [UInt64] = [
+    static let latencyBounds: [UInt64] = [
         100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 500_000, 1_000_000, 2_500_000,
         5_000_000, 10_000_000,
     ].map { $0 * 1_000 }

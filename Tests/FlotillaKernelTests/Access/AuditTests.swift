@@ -43,6 +43,31 @@ import Testing
         #expect("\(caller)" == "client/ops at 10.0.0.7:5")
     }
 
+    @Test func `a record has the target and the outcome`() throws {
+        let fleet = try KernelFleet(1)
+        let client = fleet.client(of: fleet[1])
+        client.ask(.fleet(.drainNode(false)))
+        client.ask(.controlServer(try ClusterName("c"), .stop, timeoutMilliseconds: 100))
+        #expect(
+            fleet[1].audits == [
+                "somebody asks for drainNode (undrain node n1): succeeded",
+                "somebody asks for controlServer of cluster c (stop c@n1): failed: node n1 has no member of cluster c",
+            ])
+    }
+
+    @Test func `a late outcome is recorded, even if the client has disconnected`() throws {
+        let fleet = try KernelFleet(1)
+        try fleet.start("c", on: [1])
+        let client = fleet.client(of: fleet[1])
+        (fleet[1].audits, fleet[1].hasPromptDisk) = ([], false)
+        client.ask(.deleteCluster(try fleet.servingLeader().server.uid, timeoutMilliseconds: 5_000))
+        fleet.close(try #require(client.link), of: fleet[1])
+        fleet[1].hasPromptDisk = true
+        fleet.sync(fleet[1])
+        #expect(fleet.run { fleet[1].audits.count == 2 })
+        #expect(fleet[1].audits.map { $0.split(separator: ": ").last } == ["in progress", "succeeded"])
+    }
+
     @Test(arguments: ["write *", "admin other"])
     func `a resize, a forget and a forced shrink need the right to administer their cluster`(right: String) throws {
         let (fleet, name) = (try KernelFleet(1), try ClusterName("c"))

@@ -17,7 +17,8 @@ import Testing
         let last = try rig.server("large", on: 1).core.lastIndex
         let refusal = try await rig.send(RoomRig.message, to: "large")
         #expect(
-            refusal?.code == .noRoom && refusal?.message.contains("memory-max-bytes for data is used up on n3;") == true
+            refusal?.code == .noRoom
+                && refusal?.message.contains("memory-max-bytes leaves no memory for more data on n3;") == true
         )
         #expect(try await rig.send(RoomRig.message, to: "large", features: 0)?.code == .busy, "for an old client")
         #expect(try rig.server("large", on: 1).core.lastIndex == last)

@@ -38,10 +38,11 @@ import Testing
         try await rig.enqueue(15, to: "c")
         try await rig.restart(3, memory: 2 << 20)
         try #require(rig.server("c", on: 3).failure != nil)
+        let old = try rig.server("c", on: 3)
+        await rig.files.run(milliseconds: 20_000)
+        #expect(try rig.server("c", on: 1).core.configuration.isVoter(old.uid), "no replacement would fit")
         try await rig.send(Queue.Command.settle(Array(1...14)), to: "c")
-        await rig.files.snapshot(on: 1)
-        try rig.fleet[3].kernel.deleteServer(rig.server("c", on: 3))
-        #expect(await rig.files.run { rig.fleet.server("c", on: 3)?.counters.snapshotsInstalled == 1 })
+        #expect(await rig.files.run(atMost: 20_000) { rig.fleet.server("c", on: 3)?.counters.snapshotsInstalled == 1 })
         #expect(try rig.server("c", on: 3).failure == nil)
     }
 
@@ -54,6 +55,27 @@ import Testing
         rig.fleet[3].kernel.haltForMemory(try rig.server("c", on: 3), needing: 900_000)
         #expect(await rig.files.run(atMost: 30_000) { rig.fleet.server("c", on: 3).map { $0.failure == nil } == true })
         #expect(try rig.server("t", on: 3).machine.historyBytes < 400_000)
+    }
+
+    @Test func `a tree drops history when resident memory is short`() async throws {
+        let rig = try await RoomRig(["t": "tree"], memory: 4 << 20)
+        for _ in 0..<7 {
+            try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), RoomRig.value))), to: "t")
+        }
+        let tree = try rig.server("t", on: 3)
+        try #require(tree.machine.historyBytes > 500_000)
+        rig.fleet[3].kernel.measured(SystemReading(residentBytes: 3_850_000))
+        #expect(await rig.files.run { tree.machine.historyBytes < 200_000 })
+    }
+
+    @Test func `deleting allows growth, although the heap stays resident`() async throws {
+        let rig = try await RoomRig(["c": "queue"], memory: 8 << 20)
+        try await rig.enqueue(30, to: "c")
+        rig.fleet[1].kernel.measured(SystemReading(residentBytes: 7_300_000))
+        await rig.files.run(milliseconds: 250)
+        #expect(try await rig.send(RoomRig.message, to: "c") != nil)
+        try await rig.send(Queue.Command.settle(Array(1...20)), to: "c")
+        try await rig.enqueue(1, to: "c")
     }
 
     @Test func `a restart fits after the data has moved to another cluster`() async throws {

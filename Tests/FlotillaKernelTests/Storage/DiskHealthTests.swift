@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaStorage
+import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
@@ -27,6 +28,13 @@ struct DiskHealthTests {
     }
 
     private mutating func judge(_ milliseconds: Int) -> Bool? { watch.judge(at: Self.at(milliseconds), limit: limit) }
+
+    @Test mutating func `records the latency of each batch once`() {
+        status.lastSyncNanoseconds = 150_000_000
+        write(from: 0, to: 150)
+        watch.completed(status, at: Self.at(200), limit: limit)
+        #expect(watch.syncLatency.sum == 150_000_000 && watch.syncLatency.counts.reduce(0, +) == 1)
+    }
 
     @Test mutating func `counts the time only while records wait`() {
         #expect(watch.waited(until: Self.at(60_000)) == .zero)

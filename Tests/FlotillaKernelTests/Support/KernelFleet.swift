@@ -46,6 +46,7 @@ final class KernelFleet {
         /// The events of its kernel.
         var events: [KernelEvent] = []
         var healing: [HealingEvent] = []
+        var audits: [String] = []
         var warnings: [MachineWarning] = []
         /// Why its kernel wants the node to end; `nil` if it doesn't.
         var failure: StorageError?
@@ -214,6 +215,7 @@ final class KernelFleet {
         if reports + writes + output.links.count + output.dials.count == 0 { return more }
         node.events += output.events
         node.healing += output.healing
+        node.audits += output.audits.map(\.description)
         node.warnings += output.warnings
         let wasNoted = take(output.jobs, of: node)
         node.calls += output.calls

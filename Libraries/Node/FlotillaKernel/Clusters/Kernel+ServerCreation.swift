@@ -36,7 +36,7 @@ extension Kernel {
             guard isObsolete(existing, for: request.joining) else {
                 // A damaged server learns of its removal in a moment.
                 throw FlotillaError(
-                    existing.nextReplacementRequest == nil ? .clusterExists : .busy,
+                    awaitsReplacement(existing) ? .busy : .clusterExists,
                     "node \(identity.name) hosts another member of \(request.name)")
             }
         } else if request.joining == nil, deletions.isGone(request.cluster) {
@@ -128,7 +128,9 @@ extension Kernel {
         let machine = try makeMachine(for: creation)
         if let old {
             if old.divergence != nil { replacedClusters.insert(request.cluster) }
+            let needsItsDiskSpace = lacksDiskSpace(old)
             delete(old)
+            if needsItsDiskSpace { _ = discarded.takeOrder(for: old.uid) }
         }
         updateOwnRow { $0.isUsed = true }
         deleteLostServers(of: request.cluster)

@@ -30,6 +30,8 @@ struct Tombstones {
     enum Stage: Comparable {
         /// The write-ahead log has been given its record.
         case written
+        /// The files are being removed early, because the record needs their disk space.
+        case freeing
         /// The record is durable.
         case durable
         /// The server's files are removed.
@@ -92,7 +94,7 @@ struct Tombstones {
     /// Whether some record of a cluster is not durable yet, so that a restart could forget it.
     func mayForget(_ cluster: ClusterID) -> Bool {
         let servers = (gone[cluster].map { [$0.server] } ?? []) + (single[cluster] ?? [])
-        return servers.contains { records[$0]?.stage == .written }
+        return servers.contains { records[$0]?.stage ?? .durable < .durable }
     }
 
     // MARK: Adding
@@ -132,6 +134,13 @@ struct Tombstones {
             return
         }
         records[server]?.stage = max(known, stage)
+    }
+
+    /// The servers whose deletions are not durable yet. Each server is returned once.
+    mutating func takeUnrecorded() -> [ServerUID] {
+        let servers = records.filter { $0.value.stage == .written }.keys.sorted()
+        for server in servers { reached(.freeing, server) }
+        return servers
     }
 
     /// A cluster lives although its end is remembered here: its last member went on alone before it heard of that end.

@@ -180,15 +180,11 @@ extension Kernel {
             withServer(uid, link, header.correlation) {
                 holdLog(from: index, of: $0, ticket(header.correlation, on: link))
             }
-        case .startCluster, .transferLeadership, .triggerElection, .changeMembers, .deleteCluster, .controlServer,
-            .startSingleServer, .restoreServer, .meetNode, .forgetNode, .approveVersions, .rebuildNode, .markNode,
-            .drainNode, .controlServerByUID, .approveFormatLevel:
-            guard let request = try request(type, header, body, on: link) else { return }
-            output.events.append(.changeRequested(link.caller, type, of: cluster(of: request.place)))
-            receive(request, correlation: header.correlation, on: link)
         default:
             guard let request = try request(type, header, body, on: link) else { return }
-            receive(request, correlation: header.correlation, on: link)
+            func serve() { receive(request, correlation: header.correlation, on: link) }
+            guard let action = auditedAction(of: request) else { return serve() }
+            audit(type, at: request.place, action: action, correlation: header.correlation, on: link, serve: serve)
         }
     }
 

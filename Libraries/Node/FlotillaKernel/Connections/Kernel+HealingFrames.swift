@@ -32,6 +32,7 @@ extension Kernel {
         case .report(let report): fleetWatch.take(report, from: node, at: now)
         case .chosenLeader(let uid, let term): if let server = servers[uid] { choose(server, for: term) }
         case .strays(let strays): if let peer = peersByID[node], peer.isUp { receive(strays, from: peer) }
+        case .starved(let report): if let peer = peersByID[node], peer.isUp { receive(report, from: peer) }
         case .obsolete(let uids): deleteObsolete(uids)
         case .dutyQuery(let round): send(.duties(duties(of: node), round: round), to: node)
         case .duties(let duties, let round):
@@ -51,12 +52,17 @@ extension Kernel {
         if let refusal = refusal(of: request, on: link) ?? refusalOfCatalogue(request.place) {
             return respond(.error(refusal), to: ticket)
         }
-        if request.counterpart.admission == .clients(.admin) {
-            output.events.append(.changeRequested(link.caller, request.counterpart, of: cluster(of: request.place)))
+        guard let action = auditedAction(of: request) else { return serve(request, ticket, on: link) }
+        audit(request.counterpart, at: request.place, action: action, correlation: correlation, on: link) {
+            serve(request, ticket, on: link)
         }
+    }
+
+    private func serve(_ request: HealingRequest, _ ticket: RequestTicket, on link: Link) {
         switch request.action {
         case .awaitReadiness(let store): awaitReadiness(with: store, ticket)
-        case .setIntent(let uid, let intent): withServer(uid, link, correlation) { setIntent(intent, of: $0, ticket) }
+        case .setIntent(let uid, let intent):
+            withServer(uid, link, ticket.correlation) { setIntent(intent, of: $0, ticket) }
         case .forgetCluster(let name, let isForced): forgetCluster(name, isForced: isForced, ticket)
         case .listNames(let last): respond(registeredNames(after: last), to: ticket)
         case .forceShrink(let name, let uid):

@@ -4,13 +4,16 @@ import FlotillaWire
 extension Kernel {
     /// Answers a request of a client.
     func respond(_ response: ClientResponse, to link: Link, correlation: UInt64) {
+        auditOutcome(response, link: link.id, correlation: correlation)
         link.write { $0.writeFrame(response.frameType, correlation: correlation) { response.encodeBody(into: &$0) } }
         markDirty(link)
     }
 
     /// Answers a request that has waited, if its connection is still open.
     func respond(_ response: ClientResponse, to ticket: RequestTicket) {
-        guard let link = links[ticket.link] else { return }
+        guard let link = links[ticket.link] else {
+            return auditOutcome(response, link: ticket.link, correlation: ticket.correlation)
+        }
         respond(response, to: link, correlation: ticket.correlation)
     }
 

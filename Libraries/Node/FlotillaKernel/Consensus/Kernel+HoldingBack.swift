@@ -22,6 +22,7 @@ extension Kernel {
     /// Whether followers may have to hold commands back. One turn may bring many messages, which gather in the open batch.
     var isShortOfRoom: Bool {
         isNearMemoryLimit(adding: open.bytes.readableBytes) || walStatus.limitReached || walStatus.diskFull
+            || room.backlog.isFull
     }
 
     /// The part of a message that a follower takes; `nil` if that has nothing new.
@@ -54,7 +55,7 @@ extension Kernel {
     }
 
     private func hasRoomForEntries(of server: HostedServer) -> Bool {
-        guard !walStatus.limitReached, !walStatus.diskFull else { return false }
+        guard !walStatus.limitReached, !walStatus.diskFull, !room.backlog.isFull else { return false }
         if memoryBytes <= memoryLimit(for: server) { return true }
         guard memoryBytes / 2 <= configuration.memoryTableBytes else { return false }
         // A flush may free memory in a moment, and the leader would have to send all of it again.

@@ -112,6 +112,7 @@ extension Kernel {
         server.table.append(bytes, first: first, count: count)
         noteTail(of: server, after: bytes.readableBytes)
         memoryBytes += bytes.readableBytes
+        room.backlog.add(bytes.readableBytes)
         largestTableBytes = max(largestTableBytes, server.table.byteCount)
         let written = bytes.readableBytes < MemoryTable.smallBatchBytes ? recordBytes.copy(bytes) : bytes
         output.records.append(

@@ -51,7 +51,7 @@ extension Kernel {
         // The new server inherits the capacity of a damaged or removed server that it replaces.
         let wanted = request.joining?.size ?? .zero
         let old = servers[request.cluster]
-        let isRepair = old.map { $0.nextReplacementRequest != nil } ?? hasAnything(of: request.cluster)
+        let isRepair = old.map(awaitsReplacement) ?? hasAnything(of: request.cluster)
         try Eligibility(
             for: .addition, level: request.initial.formatLevel,
             size: isRepair ? .zero : wanted - (old.map(size) ?? .zero),

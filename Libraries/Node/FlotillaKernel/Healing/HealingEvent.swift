@@ -7,6 +7,7 @@ package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
     case stepTaken(ClusterName, Planner.Step, reason: String)
     case leaderBalanced(ClusterName, to: NodeName)
     case leaderUnwilling(ClusterName, to: NodeName)
+    case memberStarved(ServerID)
     case fleetAdopted(FleetID)
     case fleetClaimed(by: Hello.Node)
     case censusBegun(Ballot, reason: String)
@@ -21,6 +22,8 @@ package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
         case .stepTaken(_, .remove(let old), let reason): "removing \(old.id), because \(reason)"
         case .leaderBalanced(let name, let node): "handing \(name) over to \(node), to spread the leaders"
         case .leaderUnwilling(let name, let node): "handing \(name) over to \(node), which is more willing to lead"
+        case .memberStarved(let member):
+            "\(member) lacks the memory or disk space to catch up, and will be replaced with a copy of the current data"
         case .fleetAdopted(let fleet): "this node belongs to fleet \(fleet)"
         case .fleetClaimed(let node):
             "node \(node.name) at \(node.address) has connected to this empty node, which therefore joins its fleet"

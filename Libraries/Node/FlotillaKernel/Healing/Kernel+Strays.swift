@@ -10,9 +10,7 @@ extension Kernel {
         guard straySchedule.isDue(at: now) else { return }
         let leaderless = servers.filter { ($0.core.leader == nil || $0.isRemovalHandled) && !$0.isStopped }
         let asking = straySchedule.round(of: leaderless.map { ($0.uid, $0.isRemovalHandled) }, at: now)
-        let strays = asking.compactMap { servers[$0] }.map {
-            Stray(cluster: $0.clusterID, server: $0.uid, term: $0.core.term, history: History(of: $0.core).id)
-        }
+        let strays = asking.compactMap { servers[$0] }.map(\.stray)
         for page in strays.pages(of: Limits.clustersPerPage) {
             for peer in peers where peer.isUp { send(.strays(page), to: peer) }
         }
@@ -55,6 +53,10 @@ extension Kernel {
             if isOut, isAllowed, !server.isDeleted, !hasUncancellableJob(server) { delete(server) }
         }
     }
+}
+
+extension HostedServer {
+    var stray: Stray { Stray(cluster: clusterID, server: uid, term: core.term, history: History(of: core).id) }
 }
 
 extension Array {

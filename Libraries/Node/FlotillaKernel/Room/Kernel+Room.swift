@@ -7,6 +7,7 @@ import NIOCore
 extension Kernel {
     /// Tells the kernel what the system reports. Without that, it takes its disk to have room until a write fails.
     package func measured(_ measurement: SystemReading) {
+        room.backlog.setLimit(freeBytes: measurement.disk?.freeBytes, fileBytes: configuration.logFileBytes)
         room.capacity.note(measurement, largestSnapshot: room.states.largestSnapshot, applied: appliedBytes)
     }
 
@@ -57,7 +58,7 @@ extension Kernel {
         room.capacity.lacksMemory ? Self.noMemory : room.capacity.lacksDisk ? Self.noDisk : nil
     }
 
-    static let noMemory = "the share of memory-max-bytes for data is used up"
+    static let noMemory = "memory-max-bytes leaves no memory for more data"
     static let noDisk = "the data disk is nearly full"
 
     var roomValues: [NamedValue] {

@@ -60,7 +60,7 @@ extension Kernel {
         guard server.failure == nil else { return }
         let message =
             "its state of at least \(bytes) bytes does not fit into memory-max-bytes of \(identity.name); "
-            + "increase that limit, or delete data of other clusters"
+            + "increase that limit, or delete data"
         halt(server, MachineFailure(index: server.applied.next, message: message), isLocal: true)
         setMachine(AbsentMachine(), of: server)
         room.halted.add(server.slot, needing: bytes, at: now)

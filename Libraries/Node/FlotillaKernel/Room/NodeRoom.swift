@@ -1,12 +1,15 @@
+import FlotillaConsensus
 import FlotillaFleet
 import FlotillaStorage
 
 /// The parts that keep a node within its memory and its disk.
 struct NodeRoom {
+    var backlog = LogBacklog()
     var gate = GrowthGate()
     var capacity: Capacity
     var states = StateLedger()
     var halted = MemoryWaiters()
+    var nextStarvationReport = Instant(nanoseconds: 0)
     var reservations: Reservations
     /// `nil` without a memory limit.
     let restores: RestoreRoom?

@@ -23,6 +23,9 @@ extension Kernel {
         output.events.append(.serverDamaged(server.creation.id, reason: reason))
     }
 
+    /// Whether the leader may replace a server with a new member on this node.
+    func awaitsReplacement(_ server: HostedServer) -> Bool { server.nextReplacementRequest != nil || isStarved(server) }
+
     /// Sends the request of a damaged server when it is due.
     func repeatReplacementRequest(of server: HostedServer) {
         // Nodes of release 0.1, which have no `program`, don't know the message.
@@ -41,9 +44,18 @@ extension Kernel {
         guard !replacement.isGranted, let (server, member) = server(addressedBy: replacement.address, from: peer),
             server.core.role == .leader
         else { return }
-        server.damagedMembers.removeAll { $0.uid == member.uid }
-        server.damagedMembers.append((member.uid, now + Self.requestLifetime))
+        _ = scheduleReplacement(of: member.uid, in: server)
+    }
+
+    /// Has a leader replace a running member as soon as that is safe.
+    ///
+    /// - Returns: `false` if that was already scheduled.
+    func scheduleReplacement(of member: ServerUID, in server: HostedServer) -> Bool {
+        let isNew = !server.damagedMembers.contains { $0.uid == member }
+        server.damagedMembers.removeAll { $0.uid == member }
+        server.damagedMembers.append((member, now + Self.requestLifetime))
         addToRepairs(server)
+        return isNew
     }
 
     /// The damaged members that a leader may replace now. It must be able to bring a new member up itself, and replaces

@@ -31,12 +31,21 @@ extension Kernel {
     func leaderChanged(_ leader: ServerUID?, term: Term, of server: HostedServer) {
         updateDigests(of: server)
         refreshLeader(of: server)
-        guard let leader else { return }
+        output.events.append(.leaderChanged(server.creation.id, leader: leader.flatMap(server.name), term: term))
+        guard leader != nil else { return }
         server.counters.leaderChanges += 1
-        output.events.append(
-            .leaderChanged(server.creation.id, leader: server.name(of: leader), term: term))
         for (ticket, _) in server.locateWaiters.takeAll() { answerLocate(ticket, about: server) }
         finishStartIfLed(server)
+    }
+
+    /// The clusters whose members on this node know no leader, and whether this node reaches a quorum of their voters.
+    package var leaderlessClusters: [ClusterName: Bool] {
+        servers.reduce(into: [:]) { clusters, server in
+            guard knownLeader(of: server) == nil, !server.isCatalogue, !server.isStopped, !server.core.isRemoved,
+                server.core.hasBeenMember
+            else { return }
+            clusters[server.creation.clusterName] = server.core.seesMajority
+        }
     }
 
     /// Called when a leader's attempt to hand over its leadership has succeeded or failed.

@@ -6,7 +6,9 @@ import FlotillaWire
 extension Kernel {
     /// The `snapshotFloor` record in the write-ahead log is durable: the snapshot replaces the log through its index.
     func floorIsDurable(_ server: HostedServer, _ index: LogIndex) {
-        guard let file = server.storage.snapshots.snapshots.last(where: { $0.index == index }) else { return }
+        guard index >= server.storage.floor?.index ?? .zero,
+            let file = server.storage.snapshots.snapshots.last(where: { $0.index == index })
+        else { return }
         server.storage.floor = file
         // It may need other entries than the last snapshot.
         server.storage.gapsUnfilledAt = nil

@@ -31,6 +31,7 @@ extension Kernel {
     ) {
         server.storage.installWaiter = server.storage.incoming?.uploader
         server.storage.incoming = nil
+        server.storage.receivesFrom = nil
         server.storage.isInstalling = true
         // An older snapshot that could not be read is not needed any more.
         server.storage.unreadSnapshot = nil

@@ -12,7 +12,7 @@ extension Kernel {
     /// How long a complete snapshot waits while the log has no room for the record of its term.
     private static let termTimeout = Duration.seconds(5)
     /// How long offers are ignored after the disk had no room for a snapshot.
-    private static let fullDiskPause = Duration.seconds(5)
+    static let fullDiskPause = Duration.seconds(5)
 
     func wantSnapshot(_ index: LogIndex, term: Term, of server: HostedServer, from sender: ServerUID) {
         // The leader keeps its log behind the snapshot that is being installed.

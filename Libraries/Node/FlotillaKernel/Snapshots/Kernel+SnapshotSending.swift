@@ -76,6 +76,7 @@ extension Kernel {
         if request.snapshot.index == .zero, server.storage.outgoing[request.address.sender] != nil {
             server.storage.outgoing[request.address.sender]?.askedAt = nil
             server.storage.outgoing[request.address.sender]?.chunks = ChunkStream()
+            if server.tenure?.starved.isFreeingSpace(on: node, at: now) == true { return }
             let reason = Eligibility.Obstacle.lacks(.disk).reason(on: peer.name)
             return copyWasRefused(to: request.address.sender, of: server, reason: reason, hasBegun: true)
         }

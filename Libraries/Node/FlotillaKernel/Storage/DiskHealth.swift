@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaStorage
+import FlotillaWire
 
 /// Measures whether the disk of the write-ahead log is too slow for leaders: how long no record has become durable
 /// though some wait, and how many of the last writes were slow.
@@ -19,6 +20,8 @@ struct DiskHealth {
     private(set) var submitted: UInt64 = 0
     private(set) var settled: UInt64 = 0
     private var batches: UInt64 = 0
+    /// The time to write and sync each batch.
+    private(set) var syncLatency = NamedHistogram("wal_sync_nanoseconds", bounds: Kernel.latencyBounds)
     /// Since when records wait and the log has completed none; `nil` while none wait.
     private var waitingSince: Instant?
 
@@ -52,6 +55,7 @@ struct DiskHealth {
     mutating func completed(_ status: WALStatus, at now: Instant, limit: Duration) {
         if status.batches > batches {
             let wait = waited(until: now)
+            syncLatency.record(status.lastSyncNanoseconds)
             window.writes += 1
             if wait > limit { window.slow += 1 }
             longestWait = max(longestWait, wait)

@@ -47,6 +47,7 @@ extension Kernel {
             requestHeldBackEntries(of: server)
         }
         if !leftBehindHere.isEmpty { quarantineLeftBehind() }
+        reportStarvedServers()
         replaceLostMembers()
         checkSnapshotTransfers()
         checkArchiveReads()
@@ -71,6 +72,7 @@ extension Kernel {
             checkStateMemory()
             sendDeletions()
             forgetDeletions()
+            freeDiskSpaceForLog()
             approveRunningVersions()
             saveApprovals()
             checkRoster()
@@ -84,6 +86,7 @@ extension Kernel {
             reportStrays()
             deleteRemovedServersIfLeaving()
             reportForbiddenRequests()
+            output.audits += auditTrail.takeExpired(at: now)
         }
         for slot in sweep.advance(to: now, of: servers.slotCount) where !sweep.isIdle(slot) {
             guard let server = servers[slot: slot] else { continue }

@@ -63,6 +63,7 @@ extension Kernel {
         // Old files of deleted servers go at once where there is no room.
         if status.diskFull { discarded.tidy(by: now + .seconds(1)) }
         disk.completed(status, at: now, limit: configuration.diskStallLimit)
+        room.backlog.note(status, isIdle: disk.settled >= disk.submitted)
         if !durableWaiters.isEmpty { checkDurableChanges() }
         expectServers(of: notices)
         for notice in notices {

@@ -48,8 +48,10 @@ extension SimulatedDisk {
     }
 
     /// Refuses what a full disk has no room for.
-    private func checkSpace(isNeeded: Bool, for path: String) throws(DiskError) {
-        guard isNeeded, isFull || lacksRoom(for: path) else { return }
+    private func checkSpace(isNeeded: Bool, adding bytes: Int = 0, for path: String) throws(DiskError) {
+        guard isNeeded, isFull || lacksRoom(for: path) || capacityBytes.map({ usedBytes + bytes > $0 }) == true else {
+            return
+        }
         counts.refusedForSpace += 1
         throw DiskError(ENOSPC)
     }
@@ -201,7 +203,8 @@ extension SimulatedDisk {
         let handle = try writable(job)
         try checkAlignment(handle, offset, bytes.count)
         let range = offset..<offset + bytes.count
-        try checkSpace(isNeeded: range.upperBound > handle.file.cached.count, for: handle.path)
+        let growth = range.upperBound - handle.file.cached.count
+        try checkSpace(isNeeded: growth > 0, adding: growth, for: handle.path)
         try takeRoom(for: bytes, at: offset, job, handle)
         if let errno = planned.takeWrite() {
             counts.failedWrites += 1
@@ -238,7 +241,7 @@ extension SimulatedDisk {
     private func zeroFill(_ job: DiskJob, count: Int) throws(DiskError) {
         let handle = try writable(job)
         try checkAlignment(handle, 0, count)
-        try checkSpace(isNeeded: true, for: handle.path)
+        try checkSpace(isNeeded: true, adding: count - handle.file.cached.count, for: handle.path)
         handle.file.forgetWrites()
         if let errno = planned.takeWrite() {
             counts.failedWrites += 1

@@ -56,6 +56,9 @@ package final class SimulatedDisk: @unchecked Sendable {
     /// Whether the disk is full, so that nothing can be created and no file can grow. Existing data can still be
     /// overwritten, unless the disk copies on write.
     package var isFull = false { didSet { sparedBytes = 0 } }
+    /// The size of the disk; `nil` for a disk without a limit.
+    var capacityBytes: Int?
+    var usedBytes: Int { names.files.reduce(0) { $0 + $1.file.cached.count } }
     /// The bytes that were freed since the disk became full, and have not been used again.
     var sparedBytes = 0
     /// How many times slower than usual the disk is.

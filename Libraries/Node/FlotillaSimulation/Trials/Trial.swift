@@ -60,6 +60,7 @@ package struct Trial: Equatable, Sendable {
         case queryFlood = "clients flood a cluster with slow queries, and one stops reading"
         case fullMemory = "clusters fill the memory of unequal nodes, and delete data"
         case diskReserve = "clusters fill the disks, and delete data"
+        case starvedMembers = "clusters outgrow the disk or the memory of one node, and delete data"
         case healing = "a fleet grows from one node, loses disks, nodes and zones, and heals by itself"
         case fleetFaults = "a fleet of unequal nodes heals under random faults"
 
@@ -109,7 +110,7 @@ package struct Trial: Equatable, Sendable {
     /// Trials of load. Each needs a world of its own.
     static let kindsOfLoad: [Kind] = kindsOfRates + kindsOfRoom
     private static let kindsOfRates: [Kind] = [.fullLinks, .longCommand, .queryFlood]
-    static let kindsOfRoom: [Kind] = [.fullMemory, .fullMemory, .diskReserve]
+    static let kindsOfRoom: [Kind] = [.fullMemory, .fullMemory, .diskReserve, .starvedMembers]
 
     /// Draws whether a world is one for a trial of load.
     static func drawKindOfLoad(seed: UInt64, only kind: Kind?) -> Kind? {

@@ -38,7 +38,7 @@ extension World {
         let size = 6 << 20
         repeatUntilEnd { [unowned self] in
             for computer in computers {
-                let used = computer.disk.names.files.reduce(0) { $0 + $1.file.cached.count }
+                let used = computer.disk.usedBytes
                 if used > size {
                     let files = computer.disk.names.files.map { "\($0.path) \($0.file.cached.count)" }
                     fail(.bound, "the disk of \(computer.name) is full: \(files.joined(separator: ", "))")
@@ -113,7 +113,7 @@ extension World {
         fail(.bound, "\(computer.name) would be killed: its states have \(bytes) bytes, and its limit is \(limit)")
     }
 
-    private func hoarder(
+    func hoarder(
         _ name: String, _ machine: String, _ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Hoarder? {
         var request = startRequest(&random, machine: machine, on: nodes)
@@ -123,13 +123,13 @@ extension World {
         return Hoarder(cluster: request.cluster, machine: machine, client: trialClient, world: self)
     }
 
-    private func repeatUntilEnd(_ body: @escaping () -> Void) {
+    func repeatUntilEnd(_ body: @escaping () -> Void) {
         guard isRunning else { return }
         body()
         scheduler.after(100_000_000) { [unowned self] in repeatUntilEnd(body) }
     }
 
-    private func restartAll(_ nodes: [Int]) -> Bool {
+    func restartAll(_ nodes: [Int]) -> Bool {
         for node in nodes {
             computers[node].kill("killed")
             computers[node].startSoon(after: 1_000_000)
@@ -147,7 +147,7 @@ extension World {
         }
     }
 
-    private func endAll(_ clusters: [ClusterID], _ trialClient: TrialClient) -> Bool {
+    func endAll(_ clusters: [ClusterID], _ trialClient: TrialClient) -> Bool {
         clusters.allSatisfy { end($0, trialClient) && isGone($0) }
     }
 }

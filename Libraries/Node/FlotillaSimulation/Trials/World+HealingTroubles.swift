@@ -185,6 +185,7 @@ extension World {
         case .censusBegun: report.count("censuses")
         case .censusFailed: report.count("censuses that fail")
         case .stepTaken: report.count("automatic changes of members")
+        case .memberStarved: report.count("starved members")
         case .leaderBalanced: report.count("leaders balanced")
         case .leaderUnwilling, .fleetAdopted, .fleetClaimed, .censusFinished, .ready: break
         }

@@ -83,6 +83,7 @@ extension World {
         case .queryFlood: tryQueryFlood(nodes, trialClient, &random)
         case .fullMemory: tryFullMemory(nodes, trialClient, &random)
         case .diskReserve: tryDiskReserve(nodes, trialClient, &random)
+        case .starvedMembers: tryStarvedMembers(nodes, trialClient, &random)
         case .healing, .fleetFaults: reached("have a world of its own", false)
         case .churn: tryChurn(nodes, trialClient, &random)
         }

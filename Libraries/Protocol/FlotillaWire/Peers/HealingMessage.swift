@@ -20,6 +20,8 @@ package enum HealingMessage: Equatable, Sendable {
     case catalogueRequest(ClusterID, CatalogueBatch, [ClusterName])
     /// The clusters of each name; `nil` if the sender does not lead. The changes may be committed even then.
     case catalogueReply(CatalogueBatch.Stamp, [[ClusterID]]?)
+    /// Nodes of release 0.4 ignore this message.
+    case starved(StarvationReport)
 
     /// The type of their frames. It is no case of `FrameType`, since a new case would break the switches of programs.
     package static let frameType: UInt8 = 56
@@ -36,6 +38,7 @@ package enum HealingMessage: Equatable, Sendable {
         case .censusPage: 7
         case .catalogueRequest: 8
         case .catalogueReply: 9
+        case .starved: 10
         }
     }
 
@@ -43,6 +46,7 @@ package enum HealingMessage: Equatable, Sendable {
         buffer.writeLittle(kind)
         switch self {
         case .report(let report): report.encode(into: &buffer)
+        case .starved(let report): report.encode(into: &buffer)
         case .chosenLeader(let server, let term):
             buffer.writeIdentifier(server)
             buffer.writeLittle(term.rawValue)
@@ -100,6 +104,7 @@ package enum HealingMessage: Equatable, Sendable {
                 try reader.identifiers(limit: Limits.members)
             }
             return .catalogueReply(stamp, rows)
+        case 10: return .starved(try StarvationReport(from: &reader))
         default: return nil
         }
     }

@@ -1,0 +1,66 @@
+import FlotillaAccess
+import FlotillaConsensus
+import FlotillaWire
+
+/// Records administrative requests with their targets and their outcomes.
+extension Kernel {
+    /// Serves a request. If the response is not immediate, the request is recorded twice.
+    func audit(
+        _ type: FrameType, at place: RequestPlace, action: String, correlation: UInt64, on link: Link, serve: () -> Void
+    ) {
+        let record = AuditRecord(caller: link.caller, type: type, cluster: cluster(of: place), action: action)
+        output.events.append(.changeRequested(record.caller, type, of: record.cluster))
+        // A request to an unknown server changes nothing and needs no permission, so it must not fill the log.
+        guard record.cluster != nil || place == .node else { return serve() }
+        let request = AuditTrail.Request(link: link.id, correlation: correlation)
+        if let dropped = auditTrail.begin(request, record, at: now) { output.audits.append(dropped) }
+        serve()
+        if auditTrail.isOpen(request) { output.audits.append(record) }
+    }
+
+    func auditOutcome(_ response: ClientResponse, link: LinkID, correlation: UInt64) {
+        let request = AuditTrail.Request(link: link, correlation: correlation)
+        if let record = auditTrail.end(request, with: response) { output.audits.append(record) }
+    }
+
+    /// Describes what a request changes; `nil` for a request that is not audited.
+    func auditedAction(of request: ClientRequest) -> String? {
+        switch request {
+        case .startCluster(let start): "create it on \(start.nodes.abridged)"
+        case .transferLeadership(_, let node, _): "transfer leadership to \(node)"
+        case .triggerElection: "start an election on \(name)"
+        case .changeMembers(let uid, let change, _, _): action(of: change, by: uid)
+        case .deleteCluster: "delete the cluster"
+        case .controlServer(let cluster, let control, _), .fleet(.controlServer(let cluster, _, let control, _)):
+            "\(control) \(cluster)@\(name)"
+        case .startServer: "create a member on \(name)"
+        case .archive(.restoreServer(let restore)): "begin to restore \(restore.name)@\(name)"
+        case .meetNode(let node, let address, _): "connect to node \(node) at \(address)"
+        case .forgetNode(let node, let disks, let isTrial, _):
+            isTrial || disks.isEmpty ? "check whether node \(node) can be forgotten" : "forget node \(node)"
+        case .approveVersions(let approvals): "approve \(approvals.map { "\($0.machine) \($0.version)" }.abridged)"
+        case .rebuildNode(let node): "rebuild node \(node)"
+        case .fleet(.markNode(let id, let mark, _)): "mark node \(roster[id]?.name.description ?? "\(id)") as \(mark)"
+        case .fleet(.drainNode(let isDrained)): "\(isDrained ? "drain" : "undrain") node \(name)"
+        case .fleet(.approveFormatLevel(let level)): "approve format level \(level)"
+        default: nil
+        }
+    }
+
+    func auditedAction(of request: HealingRequest) -> String? {
+        switch request.action {
+        case .setIntent(_, let intent): "set the size to \(intent.voters), \(intent.isManaged ? "managed" : "pinned")"
+        case .forgetCluster(_, let isForced): "forget the name" + (isForced ? " by force" : "")
+        case .forceShrink(let cluster, _): "shrink \(cluster)@\(name) by force"
+        case .awaitReadiness, .listNames: nil
+        }
+    }
+
+    private func action(of change: MemberChange, by leader: ServerUID) -> String {
+        switch change {
+        case .add(let node, let role): "add a \(role == .nonVoter ? "non-voter" : "voter") on \(node)"
+        case .remove(let member): "remove \(member)"
+        case .move(let uid, let node): "move \(servers[leader]?.name(of: uid)?.description ?? "\(uid)") to \(node)"
+        }
+    }
+}

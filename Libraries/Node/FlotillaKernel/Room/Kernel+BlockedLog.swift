@@ -1,0 +1,23 @@
+import FlotillaStorage
+import FlotillaWire
+
+/// Files are normally removed only after a record in the write-ahead log is durable. If the log has no disk space for that
+/// record, the files are removed first.
+extension Kernel {
+    var isLogBlockedByDiskSpace: Bool { walStatus.diskFull && walStatus.waitingForFile && room.capacity.isDiskTight }
+
+    /// Called once a second.
+    func freeDiskSpaceForLog() {
+        guard isLogBlockedByDiskSpace else { return }
+        // After a crash, recovery notices the missing files and quarantines these servers.
+        for server in deletions.takeUnrecorded() {
+            _ = discarded.takeOrder(for: server)
+            start(.removeServer(keeping: nil), of: server, .chore)
+        }
+        // Recovery starts from the newest snapshot, with or without its record.
+        for server in servers where !server.storage.isInstalling {
+            guard let newest = server.storage.snapshots.newestSnapshot, newest != server.storage.floor else { continue }
+            floorIsDurable(server, newest.index)
+        }
+    }
+}

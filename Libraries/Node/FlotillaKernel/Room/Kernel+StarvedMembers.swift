@@ -1,0 +1,63 @@
+import FlotillaConsensus
+import FlotillaFleet
+import FlotillaStorage
+import FlotillaWire
+
+/// Members that lack the memory or the disk space to catch up report that to their leaders. `StarvedMembers` decides what
+/// a leader does.
+extension Kernel {
+    // MARK: On the member's node
+
+    private var isOutOfDiskSpace: Bool { walStatus.diskFull || isDataDiskFull }
+
+    func lacksDiskSpace(_ server: HostedServer) -> Bool {
+        isOutOfDiskSpace && (server.heldBack != nil || server.storage.receivesFrom != nil)
+            || isLogBlockedByDiskSpace && server.core.durableIndex < server.core.lastIndex
+    }
+
+    func isStarved(_ server: HostedServer) -> Bool { lacksDiskSpace(server) || room.halted.contains(server.slot) }
+
+    func reportStarvedServers() {
+        guard isOutOfDiskSpace || room.halted.leastBytes > 0, room.nextStarvationReport <= now else { return }
+        // Each pause between two attempts to receive a snapshot has a report.
+        room.nextStarvationReport = now + (Self.fullDiskPause - .seconds(1))
+        for server in servers where isStarved(server) && server.storage.incoming == nil && !server.storage.isInstalling
+        {
+            guard let peer = server.core.leader.flatMap(server.peer), let report = starvationReport(of: server) else {
+                continue
+            }
+            send(.starved(report), to: peer)
+        }
+    }
+
+    /// Returns `nil` if replacing the server would free nothing worthwhile, or if the free disk space is unknown.
+    private func starvationReport(of server: HostedServer) -> StarvationReport? {
+        let lacksMemory = room.halted.contains(server.slot)
+        guard lacksMemory || room.capacity.room.disk != nil && server.storedBytes > server.storagePolicy.idleSlackBytes
+        else { return nil }
+        return StarvationReport(
+            member: server.stray, applied: min(server.applied, server.core.durableIndex),
+            capacity: room.capacity.capacity(replacing: size(of: server), storedBytes: server.storedBytes),
+            spareDiskBytes: lacksMemory ? 0 : UInt64(room.capacity.room.disk?.freeBytes ?? 0) / 2)
+    }
+
+    // MARK: On the leader's node
+
+    func receive(_ report: StarvationReport, from peer: Peer) {
+        guard let server = servers[report.member.cluster], server.core.role == .leader else { return }
+        guard let member = server.core.configuration.member(report.member.server) else {
+            // The sender cannot store the entry that has removed it.
+            return receive([report.member], from: peer)
+        }
+        guard member.nodeID == peer.id, !server.cannotServe else { return }
+        let leader = StarvedMembers.Leader(
+            size: size(of: server), applied: server.applied,
+            snapshot: min(server.storage.floor?.index ?? .zero, server.storage.tailLimit))
+        switch server.tenure?.starved.step(for: report, from: member.nodeID, leader: leader, at: now) {
+        case .wait, nil: break
+        case .takeSnapshot: if !server.storage.isWritingSnapshot { reclaim(of: server, through: server.applied) }
+        case .replace:
+            if scheduleReplacement(of: member.uid, in: server) { output.healing.append(.memberStarved(member.id)) }
+        }
+    }
+}

@@ -1,0 +1,66 @@
+import FlotillaConsensus
+import FlotillaKernel
+import FlotillaWire
+
+/// Clusters outgrow the disk or the memory of one node. Its members keep their votes while the data does not fit, and catch
+/// up without an operator once most of the data is deleted.
+extension World {
+    private static let smallNodeBytes = 3 << 20
+    /// Together, the items have about twice the size of the small node.
+    private static let starvingItems = 480
+
+    func tryStarvedMembers(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
+        let small = computers[nodes[0]]
+        let lacksMemory = random.chance(perMille: 250)
+        let count = lacksMemory ? 1 : random.pick([1, 1, 6])
+        let large = (0..<count).compactMap {
+            hoarder("large\($0)", lacksMemory ? "queue" : random.pick(["kv", "queue"]), nodes, trialClient, &random)
+        }
+        guard large.count == count, let neighbour = hoarder("neighbour", "kv", nodes, trialClient, &random) else {
+            return false
+        }
+        let clusters = (large + [neighbour]).map(\.cluster)
+        let items = Self.starvingItems / count
+        if !lacksMemory { limitDisk(of: small) }
+        guard reached("fill the clusters", large.allSatisfy { $0.fill(atMost: items) == items }) else { return false }
+        if lacksMemory { (small.isAboveMemory, small.memoryBytes) = (true, Self.smallNodeBytes) }
+        if lacksMemory || random.chance(perMille: 300), !restartAll([small.number]) { return false }
+        wait(random.time(0...40_000_000_000))
+        if count == 1, leader(of: clusters[0])?.server.core.configuration.voters.count ?? nodes.count < nodes.count {
+            fail(.wayOut, "a member has lost its vote, although no replacement fits on its node")
+        }
+        let deleted = (0..<items).filter { $0 % 10 > 0 }
+        guard reached("delete data", large.allSatisfy { $0.delete(deleted) } && neighbour.overwrite(times: 1)) else {
+            return false
+        }
+        if random.chance(perMille: 400) {
+            wait(random.time(0...15_000_000_000))
+            guard restartAll([random.pick(nodes)]) else { return false }
+        }
+        if !advance(for: 180_000_000_000, until: { clusters.allSatisfy { hasCaughtUp(small, in: $0) } }) {
+            let files = small.disk.names.files.map { "\($0.path) \($0.file.cached.count)" }
+            let states = clusters.filter { !hasCaughtUp(small, in: $0) }.map(state)
+            fail(
+                .wayOut,
+                "\(small.name) has not recovered after deletions, with the files \(files): \(states)"
+            )
+        }
+        return endAll(clusters, trialClient)
+    }
+
+    private func limitDisk(of computer: Computer) {
+        let size = Self.smallNodeBytes
+        computer.disk.capacityBytes = size
+        repeatUntilEnd {
+            computer.serving?.act { $0.measured(SystemReading(disk: (size, max(0, size - computer.disk.usedBytes)))) }
+        }
+    }
+
+    private func hasCaughtUp(_ computer: Computer, in cluster: ClusterID) -> Bool {
+        guard let leader = leader(of: cluster)?.server,
+            let member = servers(of: cluster).first(where: { $0.host == computer.number })?.server
+        else { return false }
+        return leader.core.configuration.isVoter(member.uid) && member.failure == nil
+            && member.applied == leader.core.lastIndex
+    }
+}
