@@ -78,7 +78,8 @@ final class ConnectionHandler: ChannelInboundHandler {
             try? context.channel.syncOptions?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator())
         }
         guard !runtime.hasRoom(forClient: true) else { return }
-        refuse(FlotillaError(.refused, "the node has reached its connection limit"), context: context)
+        let reason = "the node has reached its connection limit, which follows from \(runtime.connectionLimit.cause)"
+        refuse(FlotillaError(.refused, reason), context: context)
     }
 
     /// The unfinished frame, if there is one, and the new bytes. Only a frame that arrives in parts is copied.

@@ -1,26 +1,35 @@
 import CFlotilla
 import FlotillaConsensus
 
-/// Limits the connections of a node, since each takes one of the files that its process may have open. Without a file for
-/// its log or a snapshot, a node ends.
+/// Limits the connections of a node. Each connection takes memory and a file descriptor, and a node exits if it has no file
+/// descriptor for its log or a snapshot.
 struct ConnectionLimit {
     /// How many files are left to the node beside its open segments. Together they get half of all if there are few.
     private static let ownFiles = 64
     /// How many connections are left to other nodes.
     private static let nodes = 64
+    /// The memory of an idle connection, which is mostly its read buffer.
+    private static let connectionBytes = 64 << 10
     private static let warningInterval = Duration.seconds(60)
 
     /// How many segments the node may keep open for reading.
     let segments: Int
     private let most: Int
-    private let mostWithClients: Int
+    /// A client is refused if it would raise the number of connections above this.
+    let mostWithClients: Int
+    /// The setting that determines the limit.
+    let cause: String
     private var lastWarning: Instant?
 
-    /// - Parameter openFiles: how many files the process may have open.
-    init(openFiles: UInt64 = flotilla_open_files_limit()) {
+    /// - Parameters:
+    ///   - openFiles: how many files the process may have open.
+    ///   - memoryBytes: the memory for all connections; `nil` for no limit.
+    init(openFiles: UInt64 = flotilla_open_files_limit(), memoryBytes: Int? = nil) {
         let files = Int(clamping: openFiles)
         segments = min(max(files / 16, 64), 1_024)
-        most = files - min(Self.ownFiles + segments, files / 2)
+        let byFiles = files - min(Self.ownFiles + segments, files / 2)
+        most = min(byFiles, (memoryBytes ?? .max) / Self.connectionBytes)
+        cause = most < byFiles ? "memory-max-bytes" : "the limit on open files (ulimit -n)"
         mostWithClients = most - min(Self.nodes, most / 8)
     }
 

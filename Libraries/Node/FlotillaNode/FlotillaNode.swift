@@ -223,7 +223,9 @@ public final class FlotillaNode: Service {
         let identity = Hello.Node(
             id: storage.directory.nodeID, name: configuration.name, incarnation: storage.directory.incarnation,
             address: configuration.advertise ?? listening)
-        var reading = SegmentReadLimits(openFiles: ConnectionLimit().segments)
+        warnOfWildcard(identity.address)
+        let limit = ConnectionLimit(memoryBytes: configuration.kernel.memoryPlan?.connections)
+        var reading = SegmentReadLimits(openFiles: limit.segments)
         reading.indexBytes = min(reading.indexBytes, configuration.kernel.memoryPlan?.segmentIndexes ?? .max)
         let worker = StorageWorker(
             dataDirectory: storage.directory.path, limits: storage.segmentLimits,
@@ -244,11 +246,13 @@ public final class FlotillaNode: Service {
             kernel.stopwatch = { NodeRuntime.now.nanoseconds }
             if configuration.handlesTraps { kernel.survives = SpareThread(for: loop, logger: logger).survives }
             let security = files.settings.map { settings in
-                NodeSecurity(settings, mode: files.mode, on: loop) { isPaused in listener.pauseAccepting(isPaused) }
+                NodeSecurity(settings, mode: files.mode, limit: limit, on: loop) { isPaused in
+                    listener.pauseAccepting(isPaused)
+                }
             }
             let created = NodeRuntime(
                 kernel: kernel, loop: loop, wal: wal, threads: threads, worker: worker, runner: runner,
-                listening: listening, security: security, logger: logger,
+                listening: listening, security: security, connectionLimit: limit, logger: logger,
                 failed: { ended.fail($0.naming(logOf: storage.settings.directory)) })
             runtime.value = created
             if let access = files.access { created.enforce(access) }
@@ -260,6 +264,16 @@ public final class FlotillaNode: Service {
         try await listener.setOption(.autoRead, value: true).get()
         listener.read()
         return listening
+    }
+
+    /// The node cannot know which of its host's addresses other hosts can reach, so it does not guess.
+    private func warnOfWildcard(_ address: NodeAddress) {
+        guard address.host.allSatisfy("0.:".contains) else { return }
+        logger.warning(
+            """
+            this node advertises the address \(address), which nodes and clients on other hosts cannot connect to. Set \
+            'advertise' to an address that they can reach
+            """)
     }
 
     // MARK: End

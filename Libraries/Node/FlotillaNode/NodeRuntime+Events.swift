@@ -11,17 +11,14 @@ extension NodeRuntime {
             logger.info("node \(name) at \(address) is up")
         case .peerDown(let name, let reason):
             outages.isDown(name)
+            leadership.expectChange(at: Self.now)
             logger.warning("node \(name) is down: \(reason)")
         case .peerRefused(let reason):
             guard let count = refusals.refused(reason, at: .now) else { return }
             let others = count == 0 ? "" : ", as \(count) others were since this was last logged"
             logger.warning("a connection was refused\(others): \(reason)")
-        case .changeRequested(let caller, let type, let cluster):
-            // Whoever may connect can send such requests, however few rights they have: so they must not fill the log.
-            let isInVain = cluster == nil && type.isToServer
-            logger.log(
-                level: isInVain ? .debug : .notice,
-                "\(caller) asks for \(type)\(cluster.map { " of cluster \($0)" } ?? "")")
+        // The audit records have these requests with their outcomes.
+        case .changeRequested: break
         case .requestForbidden(let caller, let reason, let isDone):
             logger.notice(
                 "\(caller) was \(isDone ? "not refused, as the access file is only tried" : "refused"): \(reason)")
@@ -34,7 +31,8 @@ extension NodeRuntime {
                 data directory, or remove the node's members and start it with an empty data directory
                 """)
         case .leaderChanged(let server, let leader, let term):
-            logger.debug("\(server) follows \(leader?.description ?? "nobody") in term \(term)")
+            leadership.note(leader: leader, term: term, at: Self.now)
+            logger.debug("\(server) follows \(leader?.description ?? "no leader") in term \(term)")
         case .serverStarted(let server, let cluster): logger.debug("\(server) of cluster \(cluster) started")
         case .serverStopped(let server): logger.info("\(server) stopped")
         case .serverDeleted(let server, let cluster): logger.info("\(server) of cluster \(cluster) deleted")
@@ -50,7 +48,7 @@ extension NodeRuntime {
                 "\(server) takes part in nothing more: the member on node \(node) was made the only one of its cluster (server shrink); its files stay until the cluster has a member here again"
             )
         case .memberReplaced(let cluster, let node):
-            logger.warning("the member of \(cluster) on node \(node) is lost, and replaced by a new one there")
+            logger.warning("the member of \(cluster) on node \(node) was replaced with a new member on that node")
         case .serverDamaged(let server, let reason):
             logger.error("\(server) is damaged; it votes until the leader of its cluster has replaced it: \(reason)")
         case .memberMoved(let server, let node): logger.info("\(server) is moved to node \(node)")
@@ -151,6 +149,14 @@ extension NodeRuntime {
         }
     }
 
+    func logLeadership() {
+        let now = Self.now
+        guard leadership.isDue(at: now) else { return }
+        for line in leadership.report(leaderless: kernel.leaderlessClusters, at: now) {
+            logger.log(level: line.level, "\(line.text)")
+        }
+    }
+
     func log(_ failure: ConnectFailure, to dial: Kernel.Dial) {
         let text = failure.text(of: "node \(dial.name) (\(dial.address))")
         if let time = outages.connectFailed(to: dial.name, at: .now) {
@@ -181,15 +187,5 @@ extension NodeRuntime {
             not mounted, mount it and start the node again. If the disk is gone, the members \(wait) at once after: flotilla \
             node rebuild \(node)
             """)
-    }
-}
-
-extension FrameType {
-    /// Whether it is a request to change something that names a server. If that is not on this node, nothing is changed.
-    fileprivate var isToServer: Bool {
-        switch self {
-        case .transferLeadership, .triggerElection, .changeMembers, .deleteCluster: true
-        default: false
-        }
     }
 }

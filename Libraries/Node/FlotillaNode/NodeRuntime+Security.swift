@@ -24,11 +24,14 @@ final class NodeSecurity {
     private var plainPlaces: Set<String> = []
 
     /// - Parameter pause: called when no more connections should be accepted for now, and when they should be again.
-    init(_ settings: TLSSettings, mode: TLSMode, on loop: any EventLoop, pause: @escaping (Bool) -> Void) {
+    init(
+        _ settings: TLSSettings, mode: TLSMode, limit: ConnectionLimit, on loop: any EventLoop,
+        pause: @escaping (Bool) -> Void
+    ) {
         self.settings = settings
         self.mode = mode
         var limits = HandshakeQueue.Limits()
-        limits.connections = ConnectionLimit().unknown
+        limits.connections = limit.unknown
         handshakes = HandshakeQueue(on: loop, limits: limits, pause: pause)
     }
 

@@ -26,6 +26,7 @@ final class NodeRuntime {
     private let failed: (StorageError) -> Void
     let logger: Logger
     var outages = OutageReports()
+    var leadership = LeadershipReports()
     var refusals = RefusalReports()
     /// The address that the node listens on.
     let listening: NodeAddress
@@ -38,7 +39,7 @@ final class NodeRuntime {
     /// `nil` without a memory limit.
     var uploads: UploadRoom<ConnectionHandler>?
     private var connections: [LinkID: ConnectionHandler] = [:]
-    private var connectionLimit = ConnectionLimit()
+    private(set) var connectionLimit: ConnectionLimit
     private var isTurnScheduled = false
     /// Whether the next turn waits for the next wake-up.
     private var isPausing = false
@@ -51,7 +52,8 @@ final class NodeRuntime {
     ///   - failed: called with the reason why the node must end, if its disk fails.
     init(
         kernel: Kernel, loop: any EventLoop, wal: WALThread, threads: JobThreads, worker: StorageWorker,
-        runner: HandlerRunner, listening: NodeAddress, security: NodeSecurity?, logger: Logger,
+        runner: HandlerRunner, listening: NodeAddress, security: NodeSecurity?, connectionLimit: ConnectionLimit,
+        logger: Logger,
         failed: @escaping (StorageError) -> Void
     ) {
         loop.preconditionInEventLoop()
@@ -65,6 +67,7 @@ final class NodeRuntime {
         self.failed = failed
         self.listening = listening
         self.security = security
+        self.connectionLimit = connectionLimit
         self.logger = logger
     }
 
@@ -115,10 +118,7 @@ final class NodeRuntime {
         if connectionLimit.allows(count, withNewClient: isClient) { return true }
         if connectionLimit.isWarningDue(Self.now) {
             logger.warning(
-                """
-                connections are refused: \(connections.count) are open, and the node needs the rest of the files that its \
-                process may have open (ulimit -n)
-                """)
+                "connections are refused: \(connections.count) are open, and \(connectionLimit.cause) allows no more")
         }
         return false
     }
@@ -224,6 +224,9 @@ final class NodeRuntime {
         let events = kernel.output.events
         kernel.output.events = []
         for event in events { log(event) }
+        if !kernel.output.audits.isEmpty {
+            for record in exchange(&kernel.output.audits, with: []) { logger.notice("\(record)") }
+        }
         if !kernel.output.warnings.isEmpty {
             for warning in exchange(&kernel.output.warnings, with: []) { logger.warning("\(warning)") }
         }
@@ -253,6 +256,7 @@ final class NodeRuntime {
         wakeUpTime = nil
         isPausing = false
         guard !isStopped else { return }
+        logLeadership()
         updateClock()
         kernel.advance()
         scheduleTurn()

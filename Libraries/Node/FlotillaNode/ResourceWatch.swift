@@ -62,7 +62,8 @@ final class ResourceWatch {
         }
         var use = measured
         if let limit { use.memoryLimitBytes = min(use.memoryLimitBytes ?? .max, UInt64(limit)) }
-        runtime.resourceValues = use.values
+        runtime.resourceValues =
+            use.values + [NamedValue("max_connections", UInt64(runtime.connectionLimit.mostWithClients))]
         let disk = use.dataDisk.map { (Int(clamping: $0.bytes), Int(clamping: $0.freeBytes)) }
         runtime.kernel.measured(SystemReading(residentBytes: resident, disk: disk))
         log(runtime.kernel.lackOfRoom, to: runtime.logger)
