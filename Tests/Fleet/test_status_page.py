@@ -1,6 +1,7 @@
 """The exporter's status page, in Chromium. With FLOTILLA_TEST_PICTURES, pictures of it go into that folder."""
 
 import os
+import signal
 import unittest
 from pathlib import Path
 
@@ -15,9 +16,9 @@ class StatusPageTests(unittest.TestCase):
     def setUp(self):
         self.fleet, address = self.enterContext(Nodes("abc")), free_address()
         self.fleet.create("orders")
-        exporter = self.fleet.start(
+        self.exporter = self.fleet.start(
             "exporter", BIN / "flotilla-exporter", "--endpoints", self.fleet.endpoints, "--listen", address)
-        until("the exporter serves", lambda: "ready exporter" in exporter.output())
+        until("the exporter serves", lambda: "ready exporter" in self.exporter.output())
         self.url, self.browser = f"http://{address}/", Browser(self.fleet)
         self.addCleanup(self.browser.close)
         self.browser.resize(1_200, 860)
@@ -67,6 +68,26 @@ class StatusPageTests(unittest.TestCase):
         self.photograph("fleet-phone")
         fleet.nodes["n3"].kill()
         until("a node is down", lambda: browser.texts("#summary") == ["1 of 3 nodes do not answer"])
+
+    def expect_headline(self, selector, text):
+        until(f"the headline is: {text}", lambda: self.browser.texts(selector) == [text])
+
+    def test_missing_data_is_not_shown_as_healthy(self):
+        self.expect_headline("#summary", "all nodes answer")
+        self.exporter.process.send_signal(signal.SIGSTOP)
+        self.expect_headline(".stale #summary.bad", "the state of the fleet is unknown")
+        self.photograph("fleet-unknown")
+        self.exporter.process.send_signal(signal.SIGCONT)
+        self.expect_headline("body:not(.stale) #summary", "all nodes answer")
+        self.assertEqual(self.browser.run("headline({...latest, leaderless: 1})"),
+                         ["1 of 1 clusters have no leader", "bad"])
+        for node in self.fleet.nodes.values():
+            node.kill()
+        self.expect_headline("#summary.bad", "3 of 3 nodes do not answer")
+        self.assertEqual(self.browser.texts(".tile .bad"), ["0 / 3", "unknown", "unknown", "unknown"])
+        self.exporter.kill()
+        self.expect_headline(".stale #summary.bad", "the state of the fleet is unknown")
+        self.browser.errors = [error for error in self.browser.errors if "Failed to fetch" not in str(error)]
 
     def test_text_stays_text(self):
         browser = self.browser

@@ -20,7 +20,8 @@ enum FleetPage {
         header { display: flex; flex-wrap: wrap; align-items: baseline; gap: 4px 16px; padding-top: 20px; }
         h1 { font-size: 22px; margin: 0; } h2 { font-size: 16px; margin: 28px 0 10px; }
         #now { color: var(--soft); margin-left: auto; font-size: 13px; }
-        #now.stale { color: var(--bad); font-weight: 600; }
+        .stale #now, #summary.bad { color: var(--bad); font-weight: 600; }
+        .stale main { filter: grayscale(1); opacity: 0.45; }
         .tiles, .nodes { display: grid; gap: 10px; grid-template-columns: repeat(auto-fill, minmax(136px, 1fr)); }
         .nodes { grid-template-columns: repeat(auto-fill, minmax(290px, 1fr)); }
         .tile, .node { background: var(--card); border: 1px solid var(--line); border-radius: 8px; padding: 10px 14px; }
@@ -71,7 +72,8 @@ enum FleetPage {
         "use strict";
         const $ = id => document.getElementById(id);
         // The latest answer, the one of the time before, and the number of the last request.
-        let latest = null, before = null, heard = 0, asked = 0;
+        let latest = null, before = null, heard = 0, asked = 0, failed = false;
+        const opened = Date.now();
         // What is shown is in the address, so that it can be linked.
         const state = () => new URLSearchParams(location.hash.slice(1));
         const link = changes => { const next = state();
@@ -124,12 +126,11 @@ enum FleetPage {
             if (node.latencyBounds.length) { bounds = node.latencyBounds;
               all = rates[node.name].latency.map((n, i) => n + (all[i] || 0)); }
           }
-          $("summary").textContent = up.length === fleet.nodes.length ? "all nodes answer" : fleet.nodes.length - up.length + " of "
-            + fleet.nodes.length + " nodes do not answer";
-          $("summary").className = up.length === fleet.nodes.length ? "" : "bad";
+          // Only nodes report clusters, so the counts are unknown while no node responds.
+          const count = (label, n, isBad) => up.length ? [label, whole(n), isBad && "bad"] : [label, "unknown", "bad"];
           const tiles = [["nodes up", up.length + " / " + fleet.nodes.length, up.length < fleet.nodes.length && "bad"],
-            ["clusters", whole(fleet.clusterCount)], ["in trouble", whole(fleet.troubled), fleet.troubled && "bad"],
-            ["without leader", whole(fleet.leaderless), fleet.leaderless && "bad"],
+            count("clusters", fleet.clusterCount), count("in trouble", fleet.troubled, fleet.troubled),
+            count("without leader", fleet.leaderless, fleet.leaderless),
             ["commands/s", known ? shown(commands) : "–"],
             ["commit, median", bound(quantile(bounds, all, 0.5))], ["commit, 99 %", bound(quantile(bounds, all, 0.99))]];
           $("tiles").replaceChildren(...tiles.map(([label, value, name]) => { const tile = make("div", undefined, "tile");
@@ -197,7 +198,7 @@ enum FleetPage {
         }
         async function ask(path, query) {
           const text = Object.entries(query).map(([name, value]) => name + "=" + encodeURIComponent(value)).join("&");
-          const answer = await fetch(path + "?" + text, { cache: "no-store" });
+          const answer = await fetch(path + "?" + text, { cache: "no-store", signal: AbortSignal.timeout(60000) });
           if (!answer.ok) throw new Error("status " + answer.status);
           return answer.json();
         }
@@ -219,15 +220,33 @@ enum FleetPage {
             $("one").hidden = !name;
             $("all").hidden = !!name;
             heard = Date.now();
-          } catch (error) { console.warn(error); }
-          const age = Math.round((Date.now() - heard) / 1000);
-          $("now").className = heard && age < 8 ? "" : "stale";
-          $("now").textContent = !heard ? "the exporter does not answer" : age < 8 ? new Date(latest.time).toLocaleTimeString()
-            : "the exporter has not answered for " + age + " s";
+            failed = false;
+          } catch (error) {
+            console.warn(error);
+            if (number === asked) failed = true;
+          }
+          drawHeadline();
+        }
+        function headline(fleet) {
+          const down = fleet.nodes.filter(n => !n.isUp).length;
+          if (down) return [down + " of " + fleet.nodes.length + " nodes do not answer", "bad"];
+          if (fleet.leaderless) return [whole(fleet.leaderless) + " of " + whole(fleet.clusterCount) + " clusters have no leader", "bad"];
+          return ["all nodes answer", ""];
+        }
+        // A timer also calls this function, because a request to a frozen exporter neither succeeds nor fails.
+        function drawHeadline() {
+          const age = Math.round((Date.now() - (heard || opened)) / 1000), isStale = failed || age >= 8;
+          if (!heard && !isStale) return;
+          [$("summary").textContent, $("summary").className] = isStale ? ["the state of the fleet is unknown", "bad"] : headline(latest);
+          document.body.classList.toggle("stale", isStale);
+          const text = isStale ? "the exporter has not answered for " + age + " s" : new Date(latest.time).toLocaleTimeString();
+          if ($("now").textContent !== text) $("now").textContent = text;
         }
         const follow = () => { $("search").value = state().get("search") || ""; };
         $("search").addEventListener("input", () => { history.replaceState(null, "", link({ search: $("search").value })); look(); });
         addEventListener("hashchange", () => { follow(); look(); });
+        document.addEventListener("visibilitychange", () => { if (!document.hidden) look(); });
+        setInterval(() => { if (!document.hidden) drawHeadline(); }, 1000);
         follow();
         (async () => { for (;;) { await look(); await new Promise(r => setTimeout(r, document.hidden ? 10000 : 2000)); } })();
         </script>

@@ -29,6 +29,7 @@ enum MetricHelp {
         "open_moves": "1 while a member of the server's cluster is being moved to another node.",
         "missing_members": "Members that a node misses since it came back with an empty data directory.",
         "connections": "Connections of the node, to nodes and clients.",
+        "max_connections": "The highest number of connections at which the node still admits a client.",
         "memory_table_bytes": "Bytes of log entries in memory.",
         "resident_memory_bytes": "Memory that the node's process uses.",
         "memory_limit_bytes":
@@ -70,6 +71,7 @@ enum MetricHelp {
         "wal_records_total": "Records that were written to the log.",
         "wal_written_bytes_total": "Bytes that were written to the log.",
         "wal_syncs_total": "Batches that were made durable.",
+        "wal_sync_nanoseconds": "The duration of each fsync of the write-ahead log.",
         "wal_last_sync_nanoseconds": "How long the last batch took to become durable.",
         "wal_worst_sync_nanoseconds": "The longest that a batch has taken to become durable.",
         "wal_waiting_for_file": "Whether the log waits for a file to be prepared.",
