@@ -177,10 +177,10 @@ import Testing
                     "run", "--endpoints", stage.cluster.endpointList, "--database", database, "--listen",
                     "127.0.0.1:\(port)",
                 ])
-            // Every metric is there once a cluster is followed.
-            let archiver = try await eventually("the archiver follows the cluster") { () -> String? in
+            // Every metric is there once a cluster has an archived snapshot.
+            let archiver = try await eventually("the archiver has a snapshot") { () -> String? in
                 let scraped = try await stage.get("/metrics", at: page).output
-                return scraped.contains("\nflotilla_archiver_oldest_snapshot_age_seconds ") ? scraped : nil
+                return scraped.contains("\nflotilla_archiver_oldest_restorable_timestamp_seconds{") ? scraped : nil
             }
             #expect(try await stage.get("/healthz", at: page).output == "ok\n")
             let exporter = try await stage.get("/metrics?details=*").output

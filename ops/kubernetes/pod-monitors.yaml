@@ -4,7 +4,7 @@
 #   kubectl -n flotilla apply -f ops/kubernetes/pod-monitors.yaml
 #
 # Add the labels that your Prometheus's podMonitorSelector requires. The operator passes only ca.crt from each Secret to
-# Prometheus. Do not change the job names, because the alert rules depend on them.
+# Prometheus. Do not change the job names, because the alert rules depend on them. The label `fleet` is the namespace.
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
@@ -22,6 +22,7 @@ spec:
         serverName: exporter
       relabelings:
         - {action: replace, targetLabel: job, replacement: flotilla-exporter}
+        - {action: replace, sourceLabels: [__meta_kubernetes_namespace], targetLabel: fleet}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -40,6 +41,7 @@ spec:
         serverName: archiver
       relabelings:
         - {action: replace, targetLabel: job, replacement: flotilla-archiver}
+        - {action: replace, sourceLabels: [__meta_kubernetes_namespace], targetLabel: fleet}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
@@ -58,3 +60,4 @@ spec:
         serverName: etcd
       relabelings:
         - {action: replace, targetLabel: job, replacement: flotilla-etcd}
+        - {action: replace, sourceLabels: [__meta_kubernetes_namespace], targetLabel: fleet}

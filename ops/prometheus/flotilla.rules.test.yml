@@ -1,7 +1,7 @@
 # promtool test rules ops/prometheus/flotilla.rules.test.yml
 #
-# Each alert fires when it should, not before its time, and not where all is well. What fires is read from the series
-# ALERTS, so that the texts are not written twice; one test at the end looks at a text with its values put in.
+# Tests of thresholds, and of incidents that involve several alerts. Tests/scripts/monitoring-test tests each rule
+# separately for an outage, a brief event, missing data and a second fleet.
 rule_files: [flotilla.rules.yml]
 evaluation_interval: 10s
 
@@ -10,6 +10,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x400'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x400'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x400'}
       - {series: 'flotilla_up{node="n1"}', values: '1x400'}
       - {series: 'flotilla_up{node="n2"}', values: '1x400'}
@@ -32,6 +33,7 @@ tests:
       - {series: 'flotilla_wal_limit_reached{node="n1"}', values: '0x400'}
       # One sync of a second among quick ones.
       - {series: 'flotilla_wal_last_sync_seconds{node="n1"}', values: '0.002x50 1 0.002x349'}
+      - {series: 'flotilla_wal_syncs_total{node="n1"}', values: '0+10x450'}
       - {series: 'flotilla_leaderships_left_for_disk_total{node="n1"}', values: '3x400'}
       - {series: 'flotilla_failed_reads_total{node="n1"}', values: '2x400'}
       - {series: 'flotilla_entries_repaired_total{node="n1"}', values: '2x400'}
@@ -47,6 +49,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x400'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x400'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x400'}
       # n3 goes away after five minutes and comes back after twenty.
       - {series: 'flotilla_up{node="n1"}', values: '1x400'}
@@ -94,6 +97,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x500'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x500'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x500'}
       # Once, after five minutes; three nodes have noticed.
       - {series: 'flotilla_differences_total{node="n1"}', values: '0x29 1x470'}
@@ -111,6 +115,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       # n1 and n4 meet after five minutes, and one cluster is deleted ten minutes later. n2 has a member of neither.
       - {series: 'flotilla_duplicate_names{node="n1"}', values: '0x29 1x59 0x110'}
@@ -129,6 +134,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x100'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x100'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x100'}
       - {series: 'flotilla_catalogue_names{node="n1"}', values: '9x100'}
       - {series: 'flotilla_catalogue_names{node="n2"}', values: '0x100'}
@@ -145,6 +151,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       # The first shortage heals within five minutes, and the first election takes a moment.
       - {series: flotilla_clusters_short, values: '7x29 0x29 2x119 0x20'}
@@ -163,6 +170,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       # n2 is away before that; both come back after ten minutes. The exporter knows of no cluster meanwhile.
       - {series: 'flotilla_up{node="n1"}', values: '1x29 0x59 1x110'}
@@ -181,6 +189,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x400'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x400'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x400'}
       - {series: flotilla_clusters, values: '2x400'}
       # Twelve elections a minute on both nodes together, of two clusters, for fifteen minutes.
@@ -207,6 +216,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       - {series: 'flotilla_data_disk_full{node="n1"}', values: '0x60 1x5 0 1x5 0x128'}
       - {series: 'flotilla_out_of_room{node="n2"}', values: '0x30 1x3 0x24 1x20 0x120'}
@@ -225,6 +235,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       - {series: 'flotilla_slow_machine_seconds{node="n1", cluster="hall"}', values: '0.001x60 stale'}
     promql_expr_test:
@@ -239,6 +250,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       - {series: 'flotilla_peer_queued_bytes{node="n1", peer="n2"}', values: '200000x200'}
       - {series: 'flotilla_peer_queued_bytes{node="n1", peer="n3"}', values: '30000000x60 0x140'}
@@ -257,6 +269,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       - {series: 'flotilla_tree_used_ratio{node="n1", cluster="full"}', values: '0.95x60 stale'}
       - {series: 'flotilla_tree_used_ratio{node="n1", cluster="busy"}', values: '0.75x200'}
@@ -273,10 +286,12 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x800'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x800'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x800'}
       - {series: 'flotilla_wal_disk_full{node="n1"}', values: '0x60 1x60 0x680'}
       - {series: 'flotilla_wal_limit_reached{node="n2"}', values: '0x60 1x60 0x680'}
       - {series: 'flotilla_wal_last_sync_seconds{node="n3"}', values: '0.002x60 0.2x90 0.002x650'}
+      - {series: 'flotilla_wal_syncs_total{node="n3"}', values: '0+10x450'}
       - {series: 'flotilla_leaderships_left_for_disk_total{node="n3"}', values: '0x60 2x740'}
       - {series: 'flotilla_failed_reads_total{node="n4"}', values: '0x60 1x740'}
       - {series: 'flotilla_entries_repaired_total{node="n4"}', values: '0x800'}
@@ -302,6 +317,7 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x900'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x900'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x900'}
       # It grows to 75 minutes, then a snapshot comes.
       - {series: flotilla_archiver_oldest_snapshot_age_seconds, values: '0+10x450 0x450'}
@@ -323,6 +339,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       - {series: flotilla_archiver_oldest_log_age_seconds, values: '0+60x80 3x119'}
       - {series: flotilla_archiver_missing_clusters, values: '1x80 0x119'}
@@ -348,6 +365,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       - {series: flotilla_archiver_disk_bytes, values: '1000x200'}
       - {series: flotilla_archiver_disk_free_bytes, values: '500x9 90x39 500x150'}
@@ -375,6 +393,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x200'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x200'}
       - {series: flotilla_archiver_log_gaps_total, values: '_x10 1x89 2x99'}
     promql_expr_test:
@@ -394,17 +413,18 @@ tests:
     interval: 10s
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x10 0x50 1x100'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x10 stale _x50 1x100'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x10 0x50 1x100'}
     promql_expr_test:
       - {expr: 'ALERTS{alertstate="firing"}', eval_time: 2m, exp_samples: []}
       - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
         eval_time: 4m
         exp_samples:
-          - {labels: '{alertname="FlotillaExporterDown", severity="warning"}', value: 1}
+          - {labels: '{alertname="FlotillaExporterDown", severity="critical"}', value: 1}
       - expr: 'count by (alertname, severity) (ALERTS{alertstate="firing"})'
         eval_time: 8m
         exp_samples:
-          - {labels: '{alertname="FlotillaExporterDown", severity="warning"}', value: 1}
+          - {labels: '{alertname="FlotillaExporterDown", severity="critical"}', value: 1}
           - {labels: '{alertname="FlotillaArchiverDown", severity="warning"}', value: 1}
       - {expr: 'ALERTS', eval_time: 12m, exp_samples: []}
 
@@ -457,6 +477,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x80'}
+      - {series: 'flotilla_up{job="flotilla-exporter", instance="exporter:9464"}', values: '1x80'}
       - {series: 'up{job="flotilla-archiver", instance="archiver:9465"}', values: '1x80'}
       # Two weeks and half an hour are left at the beginning. n2 has none.
       - {series: 'flotilla_certificate_expiry_timestamp_seconds{node="n1"}', values: '1211400x80'}
@@ -552,8 +573,6 @@ tests:
           - exp_labels: {severity: warning, node: n3}
             exp_annotations:
               runbook: docs/runbook.md#flotillanodedown
-              summary: "Node n3 does not answer"
+              summary: "Node n3 does not respond"
               description: >-
-                Its clusters go on with their other members, and another node less may stop them. See its last lines of
-                log: a node ends by itself, and says why, when its disk fails or hangs or when its directory is damaged.
-                Start it again; if it refuses, run `flotilla doctor` on its directory.
+                For 1 minute, the exporter has not reached the node. Read the end of the node's log, and start the node.

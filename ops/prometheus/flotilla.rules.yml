@@ -1,10 +1,15 @@
-# What is worth knowing of a fleet beforehand, and what somebody should be told. flotilla.rules.test.yml tests it:
-# promtool test rules ops/prometheus/flotilla.rules.test.yml
+# Recording rules and alerts for Flotilla. See docs/operate/monitoring.md.
 #
-# critical: commands or consistent reads are refused, or what was acknowledged hangs on fewer copies than it should and
-# does not mend by itself. warning: it still works, and will not for long or not well. info: it works, and
-# is open to mistakes or to others. The annotation runbook names the alert's
-# entry in the runbook of this repository, and of the package (/usr/share/doc/flotilla).
+# Severities:
+#   critical  Requests fail, data is at risk, or the state of a fleet is unknown.
+#   warning   The fleet works, but is degraded or close to a limit.
+#   info      The configuration is unsafe.
+#
+# When you change a rule:
+# - Aggregate with `without` and join with `ignoring`, so that the target's labels keep fleets and exporters apart.
+# - Keep a range well below `for`, because a brief event keeps the condition true for the whole range. For a range of one
+#   minute, use `offset 1m`, which unlike rate() also works with a scrape interval of one minute.
+# - Update the rule's case in Tests/scripts/monitoring-test, and its entry in the runbook.
 groups:
   - name: flotilla-recording
     rules:
@@ -21,7 +26,7 @@ groups:
       - record: node:flotilla_commit_latency_seconds:p99
         expr: histogram_quantile(0.99, rate(flotilla_commit_latency_seconds_bucket[1m]))
       - record: fleet:flotilla_commit_latency_seconds:p99
-        expr: histogram_quantile(0.99, sum by (le) (rate(flotilla_commit_latency_seconds_bucket[1m])))
+        expr: histogram_quantile(0.99, sum without (node) (rate(flotilla_commit_latency_seconds_bucket[1m])))
 
   - name: flotilla-clusters
     rules:
@@ -33,70 +38,59 @@ groups:
           runbook: docs/runbook.md#flotillaclusterwithoutleader
           summary: "{{ $value }} clusters have no leader"
           description: >-
-            Their commands and consistent queries are refused. A leader needs a majority of a cluster's members: see which
-            nodes are down (flotilla_up) or can't reach each other (flotilla_peer_up) and bring them back. While all are
-            up, ask `flotilla --cluster NAME member list` and `flotilla overview` for halted and lost members. Only when a
-            majority is lost for good: `flotilla server shrink`. It may lose acknowledged writes, and the missing disks
-            must never start again.
+            For 30 seconds, at least one cluster has had no leader, so its commands and linearizable queries fail. Start
+            the nodes that are down (flotilla_up), or repair the network between the nodes (flotilla_peer_up).
       - alert: FlotillaServerHalted
         expr: flotilla_servers_in_state{state="halted"} > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaserverhalted
-          summary: "{{ $value }} servers on {{ $labels.node }} are halted"
+          summary: "{{ $value }} members on {{ $labels.node }} are halted"
           description: >-
-            A halted server votes, but applies nothing. `flotilla overview --node {{ $labels.node }}` says why. If it is
-            damaged, its leader replaces it: see that the cluster has a leader, and that the other members are up and write.
-            If its machine failed, or the node does not have it: bring a version that works to the node, then `flotilla
-            server restart CLUSTER@{{ $labels.node }} --retry-apply`.
-      # All nodes with members of the cluster count it.
+            For 1 minute, the node has had members that vote but do not apply commands. `flotilla node status
+            {{ $labels.node }}` shows the cause.
+      # Every node with a member of the cluster counts the same divergence.
       - alert: FlotillaMembersDiffer
-        expr: max(increase(flotilla_differences_total[1h])) > 0
+        expr: max without (node) (increase(flotilla_differences_total[1h])) > 0
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillamembersdiffer
-          summary: "Members of a cluster have come to different results"
+          summary: "Members of a cluster have diverged"
           description: >-
-            They have applied the same commands with the same program, and reply differently or have different states. Either
-            memory has changed by itself or the machine is not deterministic. The notes in `flotilla overview` and the logs of the
-            nodes name the cluster, the members and the entries. Where a majority agrees, the others are halted and replaced
-            (halt-differing): test the memory of their nodes. Where none does, nobody knows who is right: see that the machine reads
-            no clock and shows no order of a dictionary.
+            Within the last hour, members applied the same commands but produced different results. The cause is faulty
+            RAM or a state machine that is not deterministic. The nodes' logs name the cluster and the members.
       - alert: FlotillaServerLost
         expr: flotilla_lost_servers > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaserverlost
-          summary: "{{ $value }} servers on {{ $labels.node }} are lost"
+          summary: "{{ $value }} members on {{ $labels.node }} are out of service with corrupted files"
           description: >-
-            They can't know any more what they have promised, and don't vote. The leaders of their clusters replace them
-            within seconds; these have not been replaced for five minutes. `flotilla overview --node {{ $labels.node }}`
-            says which they are; see that their clusters have leaders, and that the disk of the node has room. Before the
-            node is started again, look at its files with `flotilla doctor`.
+            For 5 minutes, the node has had members in the lost state, which leaders normally replace within seconds.
+            Check that the clusters have leaders and that the node has free disk space.
       - alert: FlotillaNodeCameBackEmpty
-        expr: max by (peer) (flotilla_peer_missing_members) > 0
+        expr: max without (node) (flotilla_peer_missing_members) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillanodecamebackempty
-          summary: "{{ $labels.peer }} came back with an empty data directory"
+          summary: "Node {{ $labels.peer }} started with an empty data directory"
           description: >-
-            {{ $value }} clusters miss a member there. If its disk is not mounted, mount it and start the node again. If the disk
-            is gone, its members are replaced after ten minutes, or at once after `flotilla node rebuild {{ $labels.peer }}`.
-            While several nodes are empty nothing is replaced: mount the right disks first. Stop no other node until this is over.
-      # Clusters that all have one member don't count: each node may have a store of its own.
+            For 1 minute, members have been missing on the node. Check that its volume is mounted. If the data is
+            permanently lost, run `flotilla node rebuild {{ $labels.peer }}`. Keep all other nodes running.
       - alert: FlotillaClusterLost
         expr: max without (node) (flotilla_catalogue_names) - flotilla_clusters > 0
         for: 5m
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaclusterlost
-          summary: "{{ $value }} clusters have no member on any node that answers"
+          summary: "{{ $value }} clusters have no member on any reachable node"
           description: >-
-            Their clients get unreachable. Start their nodes, mount their disks, or restore them. `flotilla cluster list`
-            names them once all nodes answer.
+            For 5 minutes, the catalogue has listed more clusters than the nodes report. Start stopped nodes and mount
+            missing volumes. If `flotilla cluster list` still reports a cluster as lost, restore the cluster from a
+            backup.
       - alert: FlotillaDuplicateName
         expr: flotilla_duplicate_names > 0
         for: 1m
@@ -105,202 +99,205 @@ groups:
           runbook: docs/runbook.md#flotilladuplicatename
           summary: "{{ $value }} clusters on {{ $labels.node }} share their name with another cluster"
           description: >-
-            Clients may write to different clusters under one name, and new clients fail with ambiguous_name. Nothing is merged
-            or stopped. `flotilla cluster list` names the identities. Look at each cluster with --id, copy what you need, and
-            delete the other one: `flotilla cluster delete NAME --id ID`.
+            For 1 minute, different clusters have had the same name, so new clients fail with ambiguous_name. `flotilla
+            cluster list` shows the cluster IDs.
       - alert: FlotillaClusterShort
         expr: flotilla_clusters_short > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaclustershort
-          summary: "{{ $value }} clusters have fewer voters than they should"
+          summary: "{{ $value }} clusters are under-replicated"
           description: >-
-            They survive fewer failures than was asked for. `flotilla cluster list` says what each waits for.
+            For 15 minutes, at least one cluster has had fewer voters than its target size. `flotilla cluster list`
+            shows the reason.
       - alert: FlotillaCatalogueUnreachable
         expr: flotilla_catalogue_unreachable > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillacatalogueunreachable
-          summary: "{{ $labels.node }} reaches no leader of the catalogue of names"
+          summary: "Node {{ $labels.node }} cannot reach the leader of the catalogue"
           description: >-
-            Existing clusters work, but programs can't create new ones there. Start the nodes that are down, or rebuild or
-            forget those whose disks are gone.
+            For 5 minutes, the node has been unable to create clusters. Existing clusters are not affected. Start
+            stopped nodes, and rebuild or retire nodes that have lost their data.
       - alert: FlotillaLeadersUnsteady
-        expr: sum(increase(flotilla_elections_total[10m])) / (max(flotilla_clusters) > 0) > 3
-        for: 5m
+        expr: sum without (node) (rate(flotilla_elections_total[3m])) * 3600 / (flotilla_clusters > 0) > 18
+        for: 10m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaleadersunsteady
-          summary: "Each cluster elected {{ $value | humanize }} times in ten minutes"
+          summary: "Clusters hold elections too often"
           description: >-
-            Elections belong to starts and ends of nodes. So many come from nodes that don't answer in time: look at the
-            time that syncs of the log take, at the processors of the nodes and at the network between them.
+            For 10 minutes, the election rate, averaged over 3 minutes, has exceeded 18 per cluster per hour. The rate
+            is now {{ $value | humanize }}. Check the nodes' fsync latency, CPU usage and network.
       - alert: FlotillaReplicationLag
         expr: flotilla_replication_lag_entries > 8192
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillareplicationlag
-          summary: "A follower on {{ $labels.node }} is {{ $value }} entries behind its leader"
+          summary: "A follower on {{ $labels.node }} lags its leader by {{ $value }} entries"
           description: >-
-            More than the log keeps before a snapshot (log-tail-entries), so the follower may need a whole snapshot. See
-            whether its node is up, its disk as fast as the others' and its network free; `flotilla overview --node
-            {{ $labels.node }}` names the member.
+            For 5 minutes, the replication lag has exceeded 8,192 entries. Check the node's disk and network. `flotilla
+            node status {{ $labels.node }}` names the follower.
       - alert: FlotillaApplyLag
         expr: flotilla_apply_lag_entries > 8192
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaapplylag
-          summary: "A server on {{ $labels.node }} has {{ $value }} committed entries to apply"
+          summary: "A member on {{ $labels.node }} has {{ $value }} committed entries to apply"
           description: >-
-            Its machine is slower than its log, or waits for a version that not all members have (machine-upgrade). What
-            it answers locally is old, and it needs memory for the entries. Look at the processor of the node, and with
-            `flotilla overview --node {{ $labels.node }}` at the version of the machine.
+            For 5 minutes, the backlog has exceeded 8,192 entries, so local queries return stale results. Check the
+            node's CPU usage and state machine versions.
       - alert: FlotillaLinkFull
         expr: flotilla_peer_queued_bytes > 4194304
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillalinkfull
-          summary: "{{ $value | humanize1024 }}B wait to be sent from {{ $labels.node }} to {{ $labels.peer }}"
+          summary: "{{ $value | humanize1024 }}B are queued from {{ $labels.node }} to {{ $labels.peer }}"
           description: >-
-            The clusters write more than the link carries, or the peer is catching up. Busy clusters are slow, and the
-            peer's members are behind. Write less, spread the leaders, or get a faster link.
+            For 5 minutes, the send queue has exceeded 4 MiB. Unless the peer is catching up after downtime, reduce the
+            write rate or add bandwidth.
       - alert: FlotillaEventLoopSlow
         expr: flotilla_event_loop_delay_seconds > 0.1
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaeventloopslow
-          summary: "Work on {{ $labels.node }} waits up to {{ $value | humanizeDuration }} for the event loop"
+          summary: "The event loop of {{ $labels.node }} is delayed by up to {{ $value | humanizeDuration }}"
           description: >-
-            All clusters of the node wait that long. flotilla_event_loop_ratio names those that take the time. If none
-            does, the host lacks processor time.
+            For 5 minutes, the node has had recurring delays above 100 ms, which affect all its clusters.
+            flotilla_event_loop_ratio shows the busiest clusters. If no cluster dominates, add CPU capacity.
       - alert: FlotillaSlowMachine
         expr: flotilla_slow_machine_seconds > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaslowmachine
-          summary: "The machine of {{ $labels.cluster }} takes {{ $value | humanizeDuration }} for a command on {{ $labels.node }}"
+          summary: "The state machine of {{ $labels.cluster }} takes {{ $value | humanizeDuration }} per command on {{ $labels.node }}"
           description: >-
-            It uses more than a tenth of the node's time, and the other clusters of the node wait for it. Make the machine
-            faster, or move the cluster to nodes of its own.
+            For 5 minutes, the state machine has used more than 10% of the event loop's time, which delays other
+            clusters. Make the state machine faster, or give the cluster dedicated nodes.
       - alert: FlotillaTreeFilling
-        expr: max by (cluster) (flotilla_tree_used_ratio) > 0.9
+        expr: max without (node) (flotilla_tree_used_ratio) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillatreefilling
-          summary: "The tree {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its max-bytes"
-          description: At the limit it refuses puts. Delete keys, or compact its history.
+          summary: "The tree {{ $labels.cluster }} uses {{ $value | humanizePercentage }} of its size limit"
+          description: >-
+            For 5 minutes, the tree has used more than 90% of max-bytes. A full tree rejects puts. Delete keys, compact
+            the history or increase the limit.
       - alert: FlotillaTriggerBehind
-        expr: max by (cluster) (flotilla_tree_compacted_triggers) > 0
+        expr: max without (node) (flotilla_tree_compacted_triggers) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillatriggerbehind
-          summary: "{{ $value }} triggers of {{ $labels.cluster }} have fallen behind its history"
-          description: They may have missed changes. Check whether any process runs them.
+          summary: "{{ $value }} triggers of {{ $labels.cluster }} need history that was compacted"
+          description: >-
+            For 5 minutes, the triggers have been unable to continue, and they may have missed changes. Check that a
+            process runs the triggers, and reset them.
       - alert: FlotillaCommandsRefused
-        expr: rate(flotilla_busy_rejections_total[5m]) > 0
+        expr: (flotilla_busy_rejections_total - flotilla_busy_rejections_total offset 1m) / 60 > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillacommandsrefused
-          summary: "{{ $labels.node }} refuses {{ $value | humanize }} commands a second as busy"
+          summary: "Node {{ $labels.node }} rejects {{ $value | humanize }} commands per second"
           description: >-
-            A bound is reached: the log (wal-max-total-bytes), the entries in memory (memory-table-max-bytes) or the
-            sessions of a cluster (sessions-per-cluster). If no alert of its disk says why, send less, or raise the bound.
+            In each of the last 5 minutes, the node rejected commands with busy or no_room. Check for a full or slow
+            disk. Otherwise, reduce the load or increase the limit that was reached.
 
   - name: flotilla-nodes
     rules:
-      # Nobody is left then who could say that clusters have no leader.
+      # FlotillaClusterWithoutLeader cannot fire in this case, because only nodes report clusters.
       - alert: FlotillaAllNodesDown
-        expr: max(flotilla_up) == 0
+        expr: max without (node) (flotilla_up) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaallnodesdown
-          summary: "No node answers"
+          summary: "No node responds to the exporter {{ $labels.instance }}"
           description: >-
-            Everything is refused. Look for what the nodes have in common: the network between them and the exporter, the
-            machines, a change that went to all at once. Start them again; a majority of each cluster's members is enough
-            for it to go on, and nothing that was acknowledged is lost.
+            For 30 seconds, the exporter has not reached any node. Either the whole fleet is down, or the exporter
+            cannot connect. The exporter's log gives the cause for each node.
       - alert: FlotillaNodeDown
         expr: flotilla_up == 0
         for: 1m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillanodedown
-          summary: "Node {{ $labels.node }} does not answer"
+          summary: "Node {{ $labels.node }} does not respond"
           description: >-
-            Its clusters go on with their other members, and another node less may stop them. See its last lines of log:
-            a node ends by itself, and says why, when its disk fails or hangs or when its directory is damaged. Start it
-            again; if it refuses, run `flotilla doctor` on its directory.
+            For 1 minute, the exporter has not reached the node. Read the end of the node's log, and start the node.
       - alert: FlotillaNodesApart
         expr: >-
           flotilla_peer_up == 0
-          and on (node) flotilla_up == 1
-          and on (peer) label_replace(flotilla_up == 1, "peer", "$1", "node", "(.*)")
+          and ignoring (peer) flotilla_up == 1
+          and ignoring (node) label_replace(flotilla_up == 1, "peer", "$1", "node", "(.*)")
         for: 1m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillanodesapart
-          summary: "{{ $labels.node }} does not reach {{ $labels.peer }}, and both are up"
+          summary: "Node {{ $labels.node }} cannot reach {{ $labels.peer }}, although both are running"
           description: >-
-            The network between them is broken, or {{ $labels.peer }} advertises an address that {{ $labels.node }} can't
-            reach (advertise). Members of clusters on both nodes don't hear of each other.
+            For 1 minute, the two nodes have been disconnected. Check the network, the firewalls and the advertise
+            setting of {{ $labels.peer }}.
       - alert: FlotillaDiskFull
         expr: flotilla_wal_disk_full > 0
         for: 10s
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotilladiskfull
-          summary: "The disk of {{ $labels.node }} is full"
+          summary: "The write-ahead log disk of {{ $labels.node }} is full"
           description: >-
-            The node can't write its log. It goes on by itself once there is room: delete what is not Flotilla's, or make
-            the disk larger. Never delete files in the data directory. A node without any room does not start again.
+            For 10 seconds, the node has been unable to write its write-ahead log. Free disk space, and the node resumes
+            automatically. Never delete files in the wal or servers directories.
       - alert: FlotillaDataDiskFull
         expr: max_over_time(flotilla_data_disk_full[1m]) > 0
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotilladatadiskfull
-          summary: "{{ $labels.node }} has no room for segments and snapshots"
+          summary: "The data disk of {{ $labels.node }} is full"
           description: >-
-            The disk of its data directory is full. Its memory and its log fill up next, and then it takes no commands.
-            Delete what is not Flotilla's, or make the disk larger.
+            Within the last 2 minutes, the node had no disk space for a segment or snapshot. Free disk space, and the
+            node resumes automatically. Never delete files in the wal or servers directories.
       - alert: FlotillaOutOfRoom
         expr: flotilla_out_of_room > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaoutofroom
-          summary: "{{ $labels.node }} has no room for commands"
+          summary: "Node {{ $labels.node }} has no memory or disk space for commands"
           description: >-
-            It has reached a limit of disk or memory, which its log names. Its followers fall behind, and clusters that
-            need it for a majority refuse commands.
+            For 1 minute, the node has been unable to accept commands. Clusters that need the node for a majority return
+            busy. The node's log names the limit that was reached.
       - alert: FlotillaMemoryFilling
         expr: >-
-          flotilla_resident_memory_bytes / flotilla_memory_limit_bytes > 0.8
+          flotilla_resident_memory_bytes / (flotilla_memory_limit_bytes > 0) > 0.8
           or (flotilla_state_bytes - flotilla_history_bytes) / (flotilla_state_max_bytes > 0) > 0.8
         for: 2m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillamemoryfilling
-          summary: "Node {{ $labels.node }} uses {{ $value | humanizePercentage }} of its memory, or of the share for data"
-          description: At the limit it refuses growth, or the system kills it. The status page shows the largest clusters.
+          summary: "Node {{ $labels.node }} uses {{ $value | humanizePercentage }} of a memory limit"
+          description: >-
+            For 2 minutes, resident memory or in-memory data has exceeded 80% of its limit. Delete data or add memory.
+            The status page shows the largest clusters.
       - alert: FlotillaGrowthRefused
         expr: flotilla_growth_refused == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillagrowthrefused
-          summary: "The clusters on {{ $labels.node }} have no room to grow"
-          description: Its log says whether memory or disk is short. Reads and deletes still work.
+          summary: "Node {{ $labels.node }} rejects commands that add data"
+          description: >-
+            For 1 minute, the node has had too little memory or disk space for more data. Reads and deletes still work.
+            The node's log names the limit that was reached.
       - alert: FlotillaDiskFilling
         expr: >-
           flotilla_disk_free_bytes / flotilla_disk_bytes < 0.15
@@ -311,78 +308,87 @@ groups:
         annotations:
           runbook: docs/runbook.md#flotilladiskfilling
           summary: "Only {{ $value | humanizePercentage }} of a disk of {{ $labels.node }} is free"
-          description: Delete data or enlarge the disk while there is room. The status page shows the largest clusters.
+          description: >-
+            For 5 minutes, free space has been below 15% of the disk or below 1.5 times the disk reserve. Delete data or
+            enlarge the disk. The status page shows the largest clusters.
       - alert: FlotillaReaderTooSlow
         expr: increase(flotilla_log_readers_given_up_total[15m]) > 1.5
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillareadertooslow
-          summary: "A member or an archiver can't keep up with a cluster on {{ $labels.node }}"
+          summary: "A member or archiver cannot keep up with a cluster on {{ $labels.node }}"
           description: >-
-            The node has given up keeping its log for a reader more than once. Such a member never catches up, and an
-            archive has gaps. The node's log names the cluster and the reader.
+            Within the last 15 minutes, the node repeatedly compacted log entries that a reader still needed. The node's
+            log names the cluster and the reader.
       - alert: FlotillaLogLimitReached
         expr: flotilla_wal_limit_reached > 0
         for: 10s
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaloglimitreached
-          summary: "The log of {{ $labels.node }} has reached its limit"
+          summary: "The write-ahead log of {{ $labels.node }} has reached its size limit"
           description: >-
-            New commands are refused as busy. Entries leave the log when they are in segments: see whether the disk of the
-            data directory is full or slow. With a disk that has room and keeps up, raise wal-max-total-bytes.
+            For 10 seconds, the write-ahead log has been at wal-max-total-bytes, so commands fail with busy. Check
+            whether the data disk is full or slow. If the disk is healthy, increase the limit.
+      # Nodes of release 0.4 have no histogram. Their gauge of the last fsync is current only while they write.
       - alert: FlotillaSlowDisk
-        expr: avg_over_time(flotilla_wal_last_sync_seconds[5m]) > 0.05
+        expr: >-
+          (flotilla_wal_sync_seconds_sum - flotilla_wal_sync_seconds_sum offset 1m)
+          / (flotilla_wal_sync_seconds_count - flotilla_wal_sync_seconds_count offset 1m > 0) > 0.05
+          or (avg_over_time(flotilla_wal_last_sync_seconds[1m]) > 0.05
+          and flotilla_wal_syncs_total > flotilla_wal_syncs_total offset 1m
+          unless flotilla_wal_sync_seconds_count)
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaslowdisk
-          summary: "Syncs of the log on {{ $labels.node }} take {{ $value | humanizeDuration }}"
+          summary: "An fsync on {{ $labels.node }} takes {{ $value | humanizeDuration }} on average"
           description: >-
-            Every command waits for a sync. See what else uses the disk, whether the file system is mounted with discard
-            (use fstrim instead), and whether the volume has a limit that is reached.
+            In each of the last 5 minutes, the average fsync of the write-ahead log took more than 50 ms. Check for
+            competing I/O, volume limits and the discard mount option.
       - alert: FlotillaLeadersLeaveDisk
         expr: increase(flotilla_leaderships_left_for_disk_total[10m]) > 0
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaleadersleavedisk
-          summary: "Leaders on {{ $labels.node }} handed over because its disk stalled"
+          summary: "Node {{ $labels.node }} transferred leadership because of its disk"
           description: >-
-            Nothing became durable there for disk-stall-limit-seconds, or too many writes took so long. The clusters go on
-            under other leaders; when the disk hangs for disk-hang-limit-seconds, the node ends. Look at the disk.
+            Within the last 10 minutes, the disk was stalled or full, so the node transferred leadership to other nodes.
+            Check free disk space, dmesg and smartctl.
       - alert: FlotillaDiskSpoilsData
-        expr: increase(flotilla_failed_reads_total[1h]) + increase(flotilla_entries_repaired_total[1h]) > 0
+        expr: increase(flotilla_failed_reads_total[1h]) > 0 or increase(flotilla_entries_repaired_total[1h]) > 0
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotilladiskspoilsdata
-          summary: "The disk of {{ $labels.node }} gave back damaged entries"
+          summary: "Node {{ $labels.node }} found corrupted data or read errors"
           description: >-
-            They are fetched from other members, and nothing is lost while these are well. A disk that did it once does it
-            again: look at its own log (dmesg, smartctl). To know all that is damaged, stop the node and run `flotilla
-            doctor`; to change the disk, let the node's members go to another one.
+            Within the last hour, a read failed or a corrupted entry was repaired from another member. Check dmesg and
+            smartctl, and replace the disk.
 
   - name: flotilla-security
     rules:
       - alert: FlotillaCertificateExpires
-        expr: flotilla_certificate_expiry_timestamp_seconds > 0 and flotilla_certificate_expiry_timestamp_seconds < time() + 14 * 86400
+        expr: >-
+          flotilla_certificate_expiry_timestamp_seconds > 0
+          and flotilla_certificate_expiry_timestamp_seconds < time() + 14 * 86400
         for: 1m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillacertificateexpires
-          summary: "The certificate of {{ $labels.node }} expires within two weeks"
+          summary: "The certificate of {{ $labels.node }} has expired or expires within 14 days"
           description: >-
-            From then on the node gets no new connections. `flotilla certs show` says whether it is an authority above
-            it that expires. Renew it, and put the files in their place: the node uses them without a restart.
+            For 1 minute, the node's certificate chain has had less than 14 days of validity left. After the expiry, new
+            connections fail. Install renewed certificates; the node loads them without a restart.
       - alert: FlotillaUnprotected
         expr: flotilla_unprotected > 0
         for: 1h
         labels: {severity: info}
         annotations:
           runbook: docs/runbook.md#flotillaunprotected
-          summary: "{{ $labels.node }} lets everybody do everything"
+          summary: "Node {{ $labels.node }} gives full access without a certificate"
           description: >-
-            Whoever reaches its port can read, change and delete all clusters. Give nodes and clients certificates
-            (certs-dir), or see to it that only they reach the port.
+            For 1 hour, anyone who can connect to the node has been able to read, modify and delete all clusters. Enable
+            TLS (certs-dir), or restrict access to the port.
 
   - name: flotilla-archive
     rules:
@@ -392,139 +398,177 @@ groups:
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchivetooold
-          summary: "A cluster was not archived for {{ $value | humanizeDuration }}"
+          summary: "An archived snapshot was last up to date {{ $value | humanizeDuration }} ago"
           description: >-
-            `flotilla-archiver list` tells which one lacks a new snapshot. See in the archiver's log why: a cluster
-            without a leader, a node that does not answer, no room for the database.
+            For 5 minutes, the age of a cluster's archived snapshot has exceeded 1 hour. `flotilla-archiver list`
+            identifies the cluster, and the archiver's log gives the cause.
       - alert: FlotillaArchiveLogBehind
         expr: flotilla_archiver_oldest_log_age_seconds > 300
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchivelogbehind
-          summary: "The archive lacks what a cluster has done in the last {{ $value | humanizeDuration }}"
+          summary: "An archived Raft log was last up to date {{ $value | humanizeDuration }} ago"
           description: >-
-            In `flotilla-archiver list`, 'covers until' tells which cluster it is. The archiver's log says why.
+            For 5 minutes, the age of a cluster's archived log has exceeded 300 seconds. `flotilla-archiver list`
+            identifies the cluster, and the archiver's log gives the cause.
+      # The second condition covers a gap that the archiver found before its first scrape.
       - alert: FlotillaArchiveGap
         expr: >-
           increase(flotilla_archiver_log_gaps_total[1h]) > 0
-          or (flotilla_archiver_log_gaps_total > 0 unless flotilla_archiver_log_gaps_total offset 1h)
+          or (flotilla_archiver_log_gaps_total > 0 unless last_over_time(flotilla_archiver_log_gaps_total[1d] offset 1h))
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchivegap
-          summary: "Log entries were gone before they were archived"
+          summary: "Log entries were compacted before they were archived"
           description: >-
-            No state within the gap can be restored. `flotilla-archiver verify` lists the gaps.
+            Within the last hour, the archiver reported a new gap. You cannot restore to a point inside a gap.
+            `flotilla-archiver verify` lists all gaps.
       - alert: FlotillaArchiveClusterMissing
         expr: flotilla_archiver_missing_clusters > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchiveclustermissing
-          summary: "{{ $value }} clusters that the archiver is to archive don't run"
+          summary: "{{ $value }} clusters in the archiver's settings are not running"
           description: >-
-            The archiver's log names them. Correct its setting `clusters`, or start them.
+            For 10 minutes, a name in the clusters setting has matched no running cluster. The archiver's log gives the
+            name. Start the cluster or correct the setting.
       - alert: FlotillaArchiveFileMissing
         expr: flotilla_archiver_file_missing > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaarchivefilemissing
-          summary: "The archive's file was removed or replaced"
+          summary: "The archive's database file was deleted or replaced"
           description: >-
-            Nothing is archived. Don't restart the archiver before you have read the runbook: it may hold the only copy
-            of the old backups.
+            For 1 minute, the archiver has been unable to make backups. Read the runbook before you restart the
+            archiver, because its open files may be the only copy of your backups.
       - alert: FlotillaArchiveDiskFilling
         expr: flotilla_archiver_disk_free_bytes / flotilla_archiver_disk_bytes < 0.1
         for: 15m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchivediskfilling
-          summary: "The archive's disk has only {{ $value | humanizePercentage }} free"
+          summary: "Only {{ $value | humanizePercentage }} of the archive's disk is free"
           description: >-
-            Make room, or keep less.
+            For 15 minutes, free space has been below 10% of the disk. Enlarge the disk, or retain fewer backups.
       - alert: FlotillaArchiveDiskFull
         expr: increase(flotilla_archiver_disk_full_total[10m]) > 0
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaarchivediskfull
-          summary: "Backups don't fit on the archive's disk"
+          summary: "The archiver ran out of disk space"
           description: >-
-            Make room, or run `flotilla-archiver prune`, which works on a full disk.
+            Within the last 10 minutes, a backup failed for lack of disk space. Free disk space, or run
+            `flotilla-archiver prune`, which works on a full disk.
       - alert: FlotillaArchiveCopyLate
         expr: flotilla_archiver_copy_wait_seconds > 3600
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchivecopylate
-          summary: "A snapshot has waited {{ $value | humanizeDuration }} for its copy to another host"
+          summary: "An off-site copy has been pending for {{ $value | humanizeDuration }}"
           description: >-
-            The copy command hangs, fails, or is too slow. See the archiver's log.
+            For 5 minutes, the oldest pending copy has been more than 1 hour old. The archiver's log shows whether
+            copy-command hangs, fails or is too slow.
       - alert: FlotillaArchiverMissesNodes
         expr: flotilla_archiver_silent_nodes > 0
         for: 30m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchivermissesnodes
-          summary: "{{ $value }} nodes don't answer the archiver"
+          summary: "{{ $value }} nodes do not respond to the archiver"
           description: >-
-            Clusters that run only on these nodes are not archived, and may be in no other metric of the archiver. Its
-            log names the nodes.
+            For 30 minutes, at least one node has been unreachable. Clusters that run only on unreachable nodes are not
+            backed up. The archiver's log names the nodes.
       - alert: FlotillaArchiverFailing
-        expr: increase(flotilla_archiver_failures_total[15m]) > 0
+        expr: increase(flotilla_archiver_failures_total[3m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchiverfailing
-          summary: "The archiver has failed recently"
+          summary: "The archiver keeps failing"
           description: >-
-            {{ $value | humanize }} failures in the last fifteen minutes; its log names the cluster and the cause.
-            Snapshots that are archived stay as they are.
+            For 15 minutes, no 3 minutes have passed without a failed attempt to archive or copy. The archiver's log
+            gives the cluster and the cause. Existing backups are intact.
 
   - name: flotilla-etcd
     rules:
       - alert: FlotillaEtcdCallsFail
         expr: >-
-          sum without (code) (rate(flotilla_etcd_calls_total{code=~"4|8|13|14"}[2m]))
-          / sum without (code) (rate(flotilla_etcd_calls_total[2m])) > 0.05
+          sum without (code) (flotilla_etcd_calls_total{code=~"4|8|13|14"} - flotilla_etcd_calls_total offset 1m > 0)
+          / sum without (code) (flotilla_etcd_calls_total - flotilla_etcd_calls_total offset 1m > 0) > 0.05
         for: 3m
         labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaetcdcallsfail
-          summary: "Calls to the store {{ $labels.cluster }} fail at {{ $labels.instance }}"
+          summary: "{{ $value | humanizePercentage }} of the calls to {{ $labels.cluster }} fail on {{ $labels.instance }}"
           description: >-
-            {{ $value | humanizePercentage }} of them time out, or fail for lack of a leader or of room.
-      - alert: FlotillaEtcdDown
-        # Discovery drops the target of a container that has ended.
-        expr: >-
-          up{job="flotilla-etcd"} == 0
-          or (group by (job) (max_over_time(up{job="flotilla-etcd"}[1d])) unless on (job) up{job="flotilla-etcd"})
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          runbook: docs/runbook.md#flotillaetcddown
-          summary: "{{ with $labels.instance }}The gateway {{ . }} does not answer{{ else }}No gateway is left{{ end }}"
-          description: >-
-            Its clients use the other gateways, if they know any. Start it again; see its log.
+            In each of the last 3 minutes, more than 5% of the calls timed out or failed with a server error. The code
+            label of flotilla_etcd_calls_total gives the gRPC status.
 
   - name: flotilla-watchers
     rules:
+      # Like `up`, but a target that disappears from service discovery has the value 0 for a day, unless a working target
+      # has replaced it. A replacement has the same labels except for `instance` and `pod`, and may add the label `fleet`.
+      # The rule reads its previous result, so that a replaced target does not return when its replacement fails. Without a
+      # previous result, as after a long restart of Prometheus, the rule starts from all targets of the last day.
+      - record: instance:flotilla_service:up
+        expr: |-
+          up{job=~"flotilla-(exporter|archiver|etcd)"}
+          or 0 * (
+            last_over_time(up{job=~"flotilla-(exporter|archiver|etcd)"}[1d]) and instance:flotilla_service:up
+            or last_over_time(up{job=~"flotilla-(exporter|archiver|etcd)"}[1d])
+              unless ignoring (instance, pod) instance:flotilla_service:up
+          )
+          unless ignoring (instance, pod) up{job=~"flotilla-(exporter|archiver|etcd)"} == 1
+          unless ignoring (instance, pod) sum without (fleet) (up{job=~"flotilla-(exporter|archiver|etcd)"} == 1)
       - alert: FlotillaExporterDown
-        expr: up{job="flotilla-exporter"} == 0 or absent(up{job="flotilla-exporter"})
+        expr: >-
+          instance:flotilla_service:up{job="flotilla-exporter"} == 0
+          or absent(instance:flotilla_service:up{job="flotilla-exporter"})
+          or (group by (fleet) (up{job=~"flotilla-(exporter|archiver|etcd)", fleet!=""})
+          unless on (fleet) instance:flotilla_service:up{job="flotilla-exporter"})
         for: 1m
-        labels: {severity: warning}
+        labels: {severity: critical}
         annotations:
           runbook: docs/runbook.md#flotillaexporterdown
-          summary: "The exporter does not answer"
+          summary: "The exporter{{ with $labels.instance }} {{ . }}{{ end }} is unreachable"
           description: >-
-            Nothing is known of the nodes, and no other alert of them can fire. Start it again; see its log. The nodes
-            don't need it.
+            For 1 minute, Prometheus has been unable to scrape or discover the exporter. Without an exporter, no alert
+            about nodes can fire, so the whole fleet may be down. Run `flotilla health`, and then start the exporter.
+      - alert: FlotillaMetricsMissing
+        expr: up{job="flotilla-exporter"} == 1 unless ignoring (node) flotilla_up
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/runbook.md#flotillametricsmissing
+          summary: "The target {{ $labels.instance }} delivers no metrics about nodes"
+          description: >-
+            For 1 minute, scrapes have succeeded without the metric flotilla_up, so an outage would go unnoticed. Check
+            that the target is an exporter, and that Prometheus does not drop its metrics.
       - alert: FlotillaArchiverDown
-        expr: up{job="flotilla-archiver"} == 0 or absent(up{job="flotilla-archiver"})
+        expr: >-
+          instance:flotilla_service:up{job="flotilla-archiver"} == 0
+          or absent(instance:flotilla_service:up{job="flotilla-archiver"})
+          or (group by (fleet) (up{job=~"flotilla-(exporter|archiver|etcd)", fleet!=""})
+          unless on (fleet) instance:flotilla_service:up{job="flotilla-archiver"})
         for: 5m
         labels: {severity: warning}
         annotations:
           runbook: docs/runbook.md#flotillaarchiverdown
-          summary: "The archiver does not answer"
+          summary: "The archiver{{ with $labels.instance }} {{ . }}{{ end }} is unreachable"
           description: >-
-            No snapshots are archived. Start it again; see its log. The nodes don't need it.
+            For 5 minutes, Prometheus has been unable to scrape or discover the archiver, so backups have probably
+            stopped. Read the archiver's log, and start the archiver.
+      - alert: FlotillaEtcdDown
+        expr: instance:flotilla_service:up{job="flotilla-etcd"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillaetcddown
+          summary: "The etcd gateway{{ with $labels.instance }} {{ . }}{{ end }} is unreachable"
+          description: >-
+            For 1 minute, Prometheus has been unable to scrape or discover the gateway. Clients that have no other
+            gateway cannot work. Read the gateway's log, and start the gateway.

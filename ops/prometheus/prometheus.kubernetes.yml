@@ -6,6 +6,7 @@
 #   kubectl -n NAMESPACE-OF-PROMETHEUS create configmap flotilla-ca --from-file certs/authority/ca.crt
 #
 # A pod that was evicted stays listed. It is left out by its phase, or it would count as down for ever.
+# The label `fleet` is the namespace, so that several fleets can share this Prometheus.
 rule_files: [flotilla.rules.yml]
 
 scrape_configs:
@@ -22,6 +23,7 @@ scrape_configs:
           - __meta_kubernetes_pod_container_port_name
           - __meta_kubernetes_pod_phase
         regex: flotilla;exporter;metrics;Running
+      - {source_labels: [__meta_kubernetes_namespace], target_label: fleet}
   - job_name: flotilla-archiver
     scrape_interval: 10s
     scheme: https
@@ -35,6 +37,7 @@ scrape_configs:
           - __meta_kubernetes_pod_container_port_name
           - __meta_kubernetes_pod_phase
         regex: flotilla;archiver;metrics;Running
+      - {source_labels: [__meta_kubernetes_namespace], target_label: fleet}
   - job_name: flotilla-etcd
     scrape_interval: 10s
     scheme: https
@@ -48,3 +51,4 @@ scrape_configs:
           - __meta_kubernetes_pod_container_port_name
           - __meta_kubernetes_pod_phase
         regex: flotilla;etcd;metrics;Running
+      - {source_labels: [__meta_kubernetes_namespace], target_label: fleet}
