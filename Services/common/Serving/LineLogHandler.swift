@@ -26,7 +26,9 @@ package struct LineLogHandler: LogHandler {
         set { metadata[key] = newValue }
     }
 
-    package func log(event: LogEvent) { LineWriter.standardError.write(line(for: event)) }
+    package func log(event: LogEvent) {
+        LineWriter.standardError.write(LogDestination.standardError.prefix(for: event.level) + line(for: event))
+    }
 
     /// Formats an event as a single line, even if its message has control characters.
     func line(for event: LogEvent) -> String {

@@ -1,5 +1,6 @@
 import Dispatch
 import Foundation
+import Logging
 import Synchronization
 
 /// Writes lines on a thread of its own, so that logging never waits for a disk or for the reader of a pipe. If the
@@ -18,15 +19,23 @@ package final class LineWriter: Sendable {
     package static let standardError: LineWriter = {
         atexit { LineWriter.standardError.finish(within: .seconds(1)) }
         // If this write fails, there is nowhere to report it.
-        return LineWriter { try? FileHandle.standardError.write(contentsOf: Data($0.utf8)) }
+        return LineWriter(warningPrefix: LogDestination.standardError.prefix(for: .warning)) {
+            try? FileHandle.standardError.write(contentsOf: Data($0.utf8))
+        }
     }()
 
     private let state = Mutex(State())
     private let queue = DispatchQueue(label: "flotilla-log")
     private let output: @Sendable (String) -> Void
+    private let warningPrefix: String
 
-    /// - Parameter output: takes whole lines, and may block.
-    init(_ output: @escaping @Sendable (String) -> Void) { self.output = output }
+    /// - Parameters:
+    ///   - warningPrefix: precedes the line that reports dropped lines.
+    ///   - output: takes whole lines, and may block.
+    init(warningPrefix: String = "", _ output: @escaping @Sendable (String) -> Void) {
+        self.warningPrefix = warningPrefix
+        self.output = output
+    }
 
     /// Queues a line for writing.
     func write(_ line: String) {
@@ -52,7 +61,9 @@ package final class LineWriter: Sendable {
                 state.isWriting = false
                 return nil
             }
-            if state.dropped > 0 { state.lines.append("\(state.dropped) lines were dropped, since nobody took them") }
+            if state.dropped > 0 {
+                state.lines.append("\(warningPrefix)\(state.dropped) lines were dropped, since nobody took them")
+            }
             let text = state.lines.joined(separator: "\n") + "\n"
             state.lines.removeAll(keepingCapacity: true)
             state.dropped = 0

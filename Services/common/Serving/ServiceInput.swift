@@ -50,7 +50,11 @@ package struct ServiceInput {
     /// Writes why the program ends, as one line on standard error. Notes that are not logged yet go first: a misspelt
     /// variable may be the cause.
     package func report(_ error: any Error) {
-        let lines = notes.map { "note: \($0)" } + ["\(program.rawValue): \(error)"]
+        let log = LogDestination.standardError
+        let lines =
+            notes.map { "\(log.prefix(for: .warning))note: \($0)" } + [
+                "\(log.prefix(for: .error))\(program.rawValue): \(error)"
+            ]
         // If this write fails, there is nowhere to report it.
         try? FileHandle.standardError.write(contentsOf: Data(lines.map { VisibleText.line($0) + "\n" }.joined().utf8))
     }

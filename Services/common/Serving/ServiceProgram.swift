@@ -13,6 +13,7 @@ package enum ServiceProgram {
 
     /// Runs a program with the arguments of its process, and ends the process.
     package static func main(_ program: any AsyncParsableCommand.Type) async -> Never {
+        ignoreHangups()
         do {
             var command = try program.parseAsRoot()
             if var service = command as? any AsyncParsableCommand {
@@ -24,11 +25,17 @@ package enum ServiceProgram {
         } catch {
             let (text, status) = end(program, error)
             let output = status == 0 ? FileHandle.standardOutput : .standardError
+            let prefix = status == 0 ? "" : LogDestination.standardError.prefix(for: .error)
+            let lines = text.split(separator: "\n", omittingEmptySubsequences: false).map { "\(prefix)\($0)\n" }
             // If this write fails, there is nowhere to report it.
-            if !text.isEmpty { try? output.write(contentsOf: Data((text + "\n").utf8)) }
+            if !text.isEmpty { try? output.write(contentsOf: Data(lines.joined().utf8)) }
             exit(status)
         }
     }
+
+    /// Ignores SIGHUP. Operators send that signal to reload certificates, which services do automatically, and systemd
+    /// does not restart a service that SIGHUP has terminated. Call this function before any other startup work.
+    package static func ignoreHangups() { signal(SIGHUP, SIG_IGN) }
 
     /// Throws if a `certs-dir` can't be used. Without this check, a program that reads it only when it connects would
     /// fail after it has reported that it is ready.
