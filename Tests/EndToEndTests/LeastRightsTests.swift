@@ -110,6 +110,7 @@ struct LeastRightsTests {
         rebalance --leaders-only
         node decommission n3
         store stop orders --endpoints N2
+        health => 1
         node forget n3 => 1
         """
 

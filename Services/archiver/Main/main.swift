@@ -1,4 +1,4 @@
 import FlotillaArchive
 import Foundation
 
-exit(await ArchiverCommandLine.run(Array(CommandLine.arguments.dropFirst())))
+exit(await ArchiverCommandLine.main(Array(CommandLine.arguments.dropFirst())))

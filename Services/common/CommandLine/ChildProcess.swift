@@ -97,7 +97,8 @@ package final class ChildProcess: Sendable {
 
     /// Returns the failure to run a program, with the exit status that a shell would use.
     private static func failure(of program: String, _ error: Int32) -> ControlFailure {
-        ControlFailure(error == ENOENT ? 127 : 126, "\(program): \(String(cString: strerror(error)))")
+        ControlFailure(
+            error == ENOENT ? 127 : 126, "\(program): \(String(cString: strerror(error)))", code: .commandFailed)
     }
 
     // MARK: Waiting for the end

@@ -1,12 +1,11 @@
 import ArgumentParser
-import FlotillaText
 
 /// A command that does its work in a context.
 package protocol ControlCommand: ParsableCommand {
     func execute(_ context: ControlContext) async throws
 }
 
-/// Thrown when a program that a command has run fails. Its status becomes the exit code, and no message is printed.
+/// Thrown when a child process fails. Its status becomes the exit code, and only JSON output reports it.
 package struct ProgramEnded: Error {
     let status: Int32
 
@@ -14,7 +13,11 @@ package struct ProgramEnded: Error {
 }
 
 /// Parses the arguments of a program whose commands are `ControlCommand`s, runs one, and reports how it has ended.
-package enum CommandRunner {
+package struct CommandRunner {
+    private let program: any ParsableCommand.Type
+    private let context: ControlContext
+    private let reporter: FailureReporter
+
     /// Runs one command, and returns its exit code.
     ///
     /// - Parameters:
@@ -25,24 +28,23 @@ package enum CommandRunner {
         _ program: any ParsableCommand.Type, _ arguments: [String], in context: ControlContext,
         notes: [String] = [], failure: (any Error) -> ControlFailure = { ControlFailure($0) }
     ) async -> Int32 {
-        let exitCode = await perform(program, arguments, in: context, notes, failure)
+        let reporter = FailureReporter(of: program, arguments, in: context)
+        let runner = CommandRunner(program: program, context: context, reporter: reporter)
+        let exitCode = await runner.perform(arguments, notes, failure)
         guard exitCode == 0, let error = context.output.failure else { return exitCode }
-        context.errors.line("\(program.configuration.commandName ?? ""): \(error)")
-        return ControlFailure.incomplete
+        return reporter.report(ControlFailure(ControlFailure.incomplete, "\(error)", code: .fileError))
     }
 
-    private static func perform(
-        _ program: any ParsableCommand.Type, _ arguments: [String], in context: ControlContext,
-        _ notes: [String], _ failure: (any Error) -> ControlFailure
+    private func perform(
+        _ arguments: [String], _ notes: [String], _ failure: (any Error) -> ControlFailure
     ) async -> Int32 {
         if let unknown = UnknownCommand(in: arguments, of: program) {
-            context.errors.line("\(unknown)")
-            return ControlFailure.usage
+            return reportUsage(unknown.message, text: unknown.description)
         }
         let command: any ParsableCommand
-        do { command = try program.parseAsRoot(arguments) } catch { return report(error, of: program, context) }
+        do { command = try program.parseAsRoot(arguments) } catch { return report(parserError: error) }
         do {
-            guard let command = command as? any ControlCommand else { return help(command, of: program, context) }
+            guard let command = command as? any ControlCommand else { return help(command) }
             try UnusedInput.check(arguments, for: command, of: program, context)
             for note in notes { context.note(note) }
             try await command.execute(context)
@@ -50,44 +52,41 @@ package enum CommandRunner {
         } catch is ControlOutput.Ended {
             // `run` gets the error from the output, and reports it.
             return 0
-        } catch let program as ProgramEnded {
-            return program.status
+        } catch let child as ProgramEnded {
+            let failure = ControlFailure(child.status, "the command failed or was interrupted", code: .commandFailed)
+            return reporter.report(failure, text: nil)
         } catch let error as ValidationError {
-            return report(error, of: program, context)
+            return report(parserError: error)
         } catch {
-            let failure = failure(error)
-            context.errors.line("\(program.configuration.commandName ?? ""): \(VisibleText.line(failure.description))")
-            if let advice = failure.advice { context.errors.line(advice) }
-            return failure.exitCode
+            return reporter.report(failure(error))
         }
     }
 
     /// Prints the help: as a result if it was asked for, as an error if a subcommand is missing.
-    private static func help(
-        _ command: any ParsableCommand, of program: any ParsableCommand.Type, _ context: ControlContext
-    ) -> Int32 {
+    private func help(_ command: any ParsableCommand) -> Int32 {
         guard type(of: command).configuration.subcommands.isEmpty else {
-            context.errors.line(program.helpMessage(for: type(of: command)))
-            return ControlFailure.usage
+            return reportUsage("A subcommand is missing.", text: program.helpMessage(for: type(of: command)))
         }
         var command = command
         do {
             try command.run()
             return 0
         } catch {
-            return report(error, of: program, context)
+            return report(parserError: error)
         }
     }
 
-    private static func report(
-        _ error: any Error, of program: any ParsableCommand.Type, _ context: ControlContext
-    ) -> Int32 {
+    /// The parser also throws an error for `--help` and `--version`.
+    private func report(parserError error: any Error) -> Int32 {
         let text = program.fullMessage(for: error)
         guard program.exitCode(for: error).isSuccess else {
-            context.errors.line(text)
-            return ControlFailure.usage
+            return reportUsage(program.message(for: error), text: text)
         }
         context.output.line(text)
         return 0
+    }
+
+    private func reportUsage(_ message: String, text: String) -> Int32 {
+        reporter.report(ControlFailure(ControlFailure.usage, message), text: text)
     }
 }

@@ -15,18 +15,21 @@ package struct ControlFailure: Error, CustomStringConvertible {
     package static let incomplete: Int32 = 5
 
     package var exitCode: Int32
+    package var code: FailureCode
     package var description: String
     /// What to do about it. It is printed below the description.
     package var advice: String?
 
-    package init(_ exitCode: Int32, _ description: String) {
+    /// - Parameter code: the code in JSON output, if it is more specific than the exit code.
+    package init(_ exitCode: Int32, _ description: String, code: FailureCode? = nil) {
+        self.code = code ?? FailureCode(exitCode: exitCode)
         self.exitCode = exitCode
         self.description = description
     }
 
     /// Wraps an error from a cluster or a node, and adds advice if there is any.
     package init(_ exitCode: Int32, reporting error: FlotillaError) {
-        self.init(exitCode, error.description)
+        self.init(exitCode, error.description, code: FailureCode(error.code))
         // If the error names a leader, that leader exists and is only unreachable. Its cluster must not be shrunk.
         if error.code == .noLeader, error.leader == nil { advice = Self.adviceWithoutLeader }
     }
@@ -38,7 +41,7 @@ package struct ControlFailure: Error, CustomStringConvertible {
         case let error as FlotillaError: self.init(Self.exitCode(error.code), reporting: error)
         case let error as NameError: self.init(Self.usage, error.description)
         case let error as SecurityFileError: self.init(Self.usage, error.description)
-        default: self.init(Self.refused, "\(error)")
+        default: self.init(Self.refused, "\(error)", code: .failed)
         }
     }
 
@@ -47,6 +50,7 @@ package struct ControlFailure: Error, CustomStringConvertible {
     /// - Parameter done: what was done, or may have been.
     package func following(_ done: String) -> ControlFailure {
         var failure = ControlFailure(exitCode == Self.unavailable ? Self.unknown : exitCode, "\(done): \(description)")
+        if failure.exitCode == exitCode { failure.code = code }
         failure.advice = advice
         return failure
     }

@@ -92,6 +92,10 @@ package struct ControlContext: Sendable {
     package var environment: [String: String]
     /// The descriptor from which standard input is read.
     package var standardInput = STDIN_FILENO
+    /// The text before each note, such as a priority for journald.
+    package var notePrefix = ""
+    /// The text before each line of an error message.
+    package var failurePrefix = ""
 
     /// Creates a context that reads the standard input of the process.
     package init(output: ControlOutput, errors: ControlOutput, environment: [String: String]) {
@@ -107,7 +111,7 @@ package struct ControlContext: Sendable {
     }
 
     /// Prints a one-line note about input that is unused, or is read in a way that the user may not intend.
-    package func note(_ text: String) { errors.line("note: \(VisibleText.line(text))") }
+    package func note(_ text: String) { errors.line("\(notePrefix)note: \(VisibleText.line(text))") }
 
     /// Writes a value as one line of JSON with its keys in order.
     package func json(_ value: some Encodable) throws { output.write(try JSON.encode(value) + [UInt8(ascii: "\n")]) }

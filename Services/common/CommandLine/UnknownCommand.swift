@@ -29,9 +29,13 @@ struct UnknownCommand: CustomStringConvertible {
         return nil
     }
 
-    var description: String {
+    var message: String {
         let question = guess.map { " Did you mean '\($0)'?" } ?? ""
-        return "Error: Unknown command '\(word)'.\(question)\n  See '\(parents.joined(separator: " ")) --help'."
+        return "Unknown command '\(word)'.\(question)"
+    }
+
+    var description: String {
+        "Error: \(message)\n  See '\(parents.joined(separator: " ")) --help'."
     }
 
     private static func names(of command: any ParsableCommand.Type) -> [String] {

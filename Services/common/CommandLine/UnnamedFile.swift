@@ -13,7 +13,7 @@ package enum UnnamedFile {
         guard descriptor >= 0 else {
             throw ControlFailure(
                 ControlFailure.refused,
-                "can't create a temporary file in \(directory): \(String(cString: strerror(errno)))")
+                "can't create a temporary file in \(directory): \(String(cString: strerror(errno)))", code: .fileError)
         }
         unlink(template)
         return descriptor

@@ -63,7 +63,8 @@ struct FlotillaCommand: ParsableCommand {
             A node is a process that hosts members (replicas) of many clusters. A cluster is one Raft group. A fleet \
             is all the nodes that work together.
 
-            Results go to standard output, and all other messages go to standard error.
+            Results go to standard output, and all other messages go to standard error. With --output json, \
+            the last line of standard error after a failure is a JSON object with an error code.
 
             Exit codes ('lock' has its own):
             0: Success.
@@ -81,6 +82,6 @@ struct FlotillaCommand: ParsableCommand {
             ListCommand.self, WatchCommand.self, TreeCommand.self, HistoryCommand.self, LimitsCommand.self,
             CounterCommand.self, QueueCommand.self, LockCommand.self, ImportCommand.self,
             ExportCommand.self, RebalanceCommand.self, OverviewCommand.self, BenchCommand.self,
-            DoctorCommand.self, CertsCommand.self,
+            HealthCommand.self, DoctorCommand.self, CertsCommand.self,
         ])
 }

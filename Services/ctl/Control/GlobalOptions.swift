@@ -198,7 +198,7 @@ struct GlobalOptions: ParsableArguments {
             failure = ControlFailure(
                 ControlFailure.refused,
                 "cluster '\(cluster.name)' runs the state machine '\(located.machine)'; this command needs "
-                    + "'\(machine)'")
+                    + "'\(machine)'", code: .wrongMachine)
         } catch let error as FlotillaError where error.code == .unknownCluster && name == nil {
             failure = ControlFailure(await client.doubting(error, about: cluster.name))
         }

@@ -5,8 +5,7 @@ enum UnusedClusterOption {
     /// The first words of the commands that concern all clusters, or take their cluster as an argument.
     private static let withoutCluster = [
         ["cluster"], ["server"], ["member", "add"], ["member", "move"], ["member", "remove"], ["node"], ["upgrade"],
-        ["rebalance"],
-        ["overview"], ["store"],
+        ["rebalance"], ["health"], ["overview"], ["store"],
     ]
 
     static func note(on arguments: [String]) -> String? {

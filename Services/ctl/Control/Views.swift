@@ -111,7 +111,7 @@ struct MemberChangedView: Encodable {
 
 extension MemberRole {
     /// The role's name in lower case with underscores.
-    fileprivate var text: String {
+    var text: String {
         switch self {
         case .voter: "voter"
         case .nonVoter: "non_voter"

@@ -3,6 +3,7 @@ import FlotillaCommandLine
 import FlotillaServing
 import FlotillaWire
 import GRDB
+import Logging
 
 /// The command line `flotilla-archiver`.
 ///
@@ -15,15 +16,49 @@ package enum ArchiverCommandLine {
     /// - Returns: the exit code.
     package static func run(_ arguments: [String], in context: ControlContext = .process) async -> Int32 {
         await CommandRunner.run(ArchiverCommand.self, arguments, in: context) { error in
-            switch error {
-            case let error as ServiceSettingError: ControlFailure(ControlFailure.usage, error.description)
-            case let error as ArchiveError where error.code == .invalid:
-                ControlFailure(ControlFailure.usage, error.description)
-            case let error as RestoreFailure: error.controlFailure
-            case let error as DatabaseError where error.resultCode == .SQLITE_FULL:
-                ControlFailure(ControlFailure.refused, "\(error). Free 8 MiB on the archive's disk, and try again")
-            default: ControlFailure(error)
+            var failure = failure(for: error)
+            failure.code = code(of: error)
+            return failure
+        }
+    }
+
+    /// Runs the command of this process. Only `run` is a service; the other commands end when their terminal closes.
+    package static func main(_ arguments: [String]) async -> Int32 {
+        guard arguments.first == RunCommand.configuration.commandName else { return await run(arguments) }
+        ServiceProgram.ignoreHangups()
+        var context = ControlContext.process
+        context.notePrefix = LogDestination.standardError.prefix(for: .warning)
+        context.failurePrefix = LogDestination.standardError.prefix(for: .error)
+        return await run(arguments, in: context)
+    }
+
+    private static func failure(for error: any Error) -> ControlFailure {
+        switch error {
+        case let error as ServiceSettingError: ControlFailure(ControlFailure.usage, error.description)
+        case let error as ArchiveError where error.code == .invalid:
+            ControlFailure(ControlFailure.usage, error.description)
+        case let error as RestoreFailure: error.controlFailure
+        case let error as DatabaseError where error.resultCode == .SQLITE_FULL:
+            ControlFailure(ControlFailure.refused, "\(error). Free 8 MiB on the archive's disk, and try again")
+        default: ControlFailure(error)
+        }
+    }
+
+    private static func code(of error: any Error) -> FailureCode {
+        switch error {
+        case let error as RestoreFailure: code(of: error.cause)
+        case let error as ArchiveError:
+            switch error.code {
+            case .notFound: .notFound
+            case .damaged, .badSource, .different: .corrupted
+            case .invalid: .usage
+            case .full: FailureCode(.noRoom)
+            case .file, .notAnArchive: .fileError
             }
+        case DatabaseError.SQLITE_FULL: FailureCode(.noRoom)
+        case DatabaseError.SQLITE_CORRUPT: .corrupted
+        case is DatabaseError: .fileError
+        default: failure(for: error).code
         }
     }
 }

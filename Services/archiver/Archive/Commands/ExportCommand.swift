@@ -31,14 +31,15 @@ struct ExportCommand: ControlCommand {
             let unfinished = to + ".tmp"
             guard FileManager.default.createFile(atPath: unfinished, contents: nil),
                 let file = FileHandle(forWritingAtPath: unfinished)
-            else { throw ControlFailure(ControlFailure.refused, "can't write \(unfinished)") }
+            else { throw ControlFailure(ControlFailure.refused, "can't write \(unfinished)", code: .fileError) }
             do {
                 try await ArchiveReader(database: database, snapshot: found).read { _, bytes, _ in
                     try file.write(contentsOf: Data(bytes.readableBytesView))
                 }
                 guard DurableSync.all(file.fileDescriptor) == 0 else {
                     let reason = String(cString: strerror(errno))
-                    throw ControlFailure(ControlFailure.refused, "can't write \(unfinished): \(reason)")
+                    throw ControlFailure(
+                        ControlFailure.refused, "can't write \(unfinished): \(reason)", code: .fileError)
                 }
                 try file.close()
                 try FileManager.default.moveItem(atPath: unfinished, toPath: to)

@@ -36,7 +36,8 @@ struct VerifyCommand: ControlCommand {
                         + "\(findings.problems.count) problems")
             }
             guard findings.problems.isEmpty else {
-                throw ControlFailure(ControlFailure.refused, "the archive is corrupted: \(findings.problems[0])")
+                throw ControlFailure(
+                    ControlFailure.refused, "the archive is corrupted: \(findings.problems[0])", code: .corrupted)
             }
         }
     }

@@ -124,7 +124,8 @@ struct CertsCommand: ParsableCommand {
             let count = views.count { $0.problem != nil }
             guard count == 0 else {
                 throw ControlFailure(
-                    ControlFailure.refused, "\(count) of \(views.count) certificates can't be used as they are")
+                    ControlFailure.refused, "\(count) of \(views.count) certificates can't be used as they are",
+                    code: .checkFailed)
             }
         }
     }

@@ -12,14 +12,24 @@ struct MemberCommand: ParsableCommand {
     struct List: ControlCommand {
         static let configuration = CommandConfiguration(
             abstract:
-                "Lists each member's name, role, status, match index and address, as seen by the leader."
-        )
+                "Lists each member's name, role, status, match index and address, as seen by the leader.",
+            discussion: """
+                If no leader responds before the timeout, the command lists the members that the reachable nodes \
+                know, and exits with 4. That list may be out of date.
+                """)
 
         @OptionGroup var global: GlobalOptions
 
         func execute(_ context: ControlContext) async throws {
             let list = try await global.withClient(context) { client in
-                try await client.cluster(global.clusterName(), of: Counter.self).members()
+                let name = try global.clusterName()
+                do { return try await client.cluster(name, of: Counter.self).members() } catch {
+                    if ControlFailure(error).exitCode == ControlFailure.unavailable {
+                        // If no member responds either, the original error explains the failure.
+                        try? await showKnownMembers(of: name, client, context)
+                    }
+                    throw error
+                }
             }
             let view = MembersView(list)
             if global.output == .json {
@@ -33,7 +43,17 @@ struct MemberCommand: ParsableCommand {
                     "\(member.id)\t\(member.role)\t\(mark)\t\(member.matched)\t\(member.address)\(move)")
             }
         }
+
+        private func showKnownMembers(
+            of name: ClusterName, _ client: FlotillaClient, _ context: ControlContext
+        ) async throws {
+            // The command's timeout has already passed, so this wait is short.
+            let view = try await KnownMembersView(of: name, asking: client, timeout: min(global.duration, .seconds(2)))
+            if global.output == .json { return try context.json(view) }
+            for member in view.members { context.output.line(member.line) }
+        }
     }
+
     struct Add: ControlCommand {
         static let configuration = CommandConfiguration(
             abstract: "Adds a member, or changes the role of an existing member.",

@@ -102,7 +102,8 @@ final class InputFile: Sendable {
             var piece = memory
             repeat {
                 do { byteCount += try file.writeAll(piece) } catch {
-                    throw ControlFailure(ControlFailure.refused, "can't buffer \(name) in \(directory): \(error)")
+                    throw ControlFailure(
+                        ControlFailure.refused, "can't buffer \(name) in \(directory): \(error)", code: .fileError)
                 }
                 piece = try next(of: source, name)
             } while !piece.isEmpty

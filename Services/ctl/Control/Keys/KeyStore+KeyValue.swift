@@ -10,7 +10,8 @@ struct KeyValueKeys: KeyStore {
     func command(for command: KeyValue.Command, seconds: Int?) throws -> KeyValue.Command {
         guard seconds != nil else { return command }
         throw ControlFailure(
-            ControlFailure.refused, "cluster '\(cluster.name)' runs the state machine 'kv'; --ttl needs 'tree'")
+            ControlFailure.refused, "cluster '\(cluster.name)' runs the state machine 'kv'; --ttl needs 'tree'",
+            code: .wrongMachine)
     }
 
     func meaning(of reply: KeyValue.Reply) -> KeyValue.Reply { reply }
@@ -31,7 +32,7 @@ struct KeyValueKeys: KeyStore {
                 prefix: Array(prefix.utf8), after: after, limit: min(left, Limits.listKeys))
             guard case .page(let items, let more) = try await cluster.query(page) else {
                 throw ControlFailure(
-                    ControlFailure.refused, "the cluster returned an unexpected result for a list query")
+                    ControlFailure.refused, "the cluster returned an unexpected result for a list query", code: .failed)
             }
             try body(items)
             left -= items.count

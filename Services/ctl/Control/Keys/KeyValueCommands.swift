@@ -77,7 +77,7 @@ struct GetCommand: ControlCommand {
             try await global.keyStore(client).get(KeyValue.Key(key), consistency ?? .consistent)
         }
         guard let item = answer else {
-            throw ControlFailure(ControlFailure.refused, "not found: \(key)")
+            throw ControlFailure(ControlFailure.refused, "not found: \(key)", code: .notFound)
         }
         if global.output == .json {
             try context.json(ItemView(item))
@@ -112,10 +112,10 @@ extension KeyValue.Reply {
     func check(key: String) throws {
         switch self {
         case .stored, .deleted: return
-        case .notFound: throw ControlFailure(ControlFailure.refused, "not found: \(key)")
+        case .notFound: throw ControlFailure(ControlFailure.refused, "not found: \(key)", code: .notFound)
         case .conflict(let current):
             let state = current.map { "its last put has the index \($0)" } ?? "it is absent"
-            throw ControlFailure(ControlFailure.refused, "conflict: \(key): \(state)")
+            throw ControlFailure(ControlFailure.refused, "conflict: \(key): \(state)", code: .conflict)
         case .refused(let reason): throw ControlFailure(ControlFailure.refused, "refused: \(reason)")
         }
     }

@@ -52,7 +52,7 @@ struct OutputFile {
                 permissions: permissions)
             place = .file(file, path: path, unfinished: unfinished)
         } catch let error as Errno {
-            throw ControlFailure(ControlFailure.refused, "can't write \(path): \(error)")
+            throw ControlFailure(ControlFailure.refused, "can't write \(path): \(error)", code: .fileError)
         }
     }
 
@@ -70,7 +70,8 @@ struct OutputFile {
                 // The reader has closed the pipe. This is treated as it is for standard output.
                 throw ControlOutput.Ended()
             } catch {
-                throw ControlFailure(ControlFailure.incomplete, "can't write all of \(name): \(error)")
+                throw ControlFailure(
+                    ControlFailure.incomplete, "can't write all of \(name): \(error)", code: .fileError)
             }
         }
     }
@@ -87,7 +88,7 @@ struct OutputFile {
             else {
                 let reason = Errno(rawValue: errno)
                 unlink(temporary)
-                throw ControlFailure(ControlFailure.incomplete, "can't write \(name): \(reason)")
+                throw ControlFailure(ControlFailure.incomplete, "can't write \(name): \(reason)", code: .fileError)
             }
             try? file.close()
             // Some file systems can't sync a directory; the file is whole all the same.

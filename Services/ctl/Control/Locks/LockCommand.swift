@@ -81,13 +81,14 @@ struct LockCommand: ControlCommand {
                 }
             }
         } catch let lost as LockLost {
-            throw ControlFailure(Status.lost, "\(lost); the command was terminated")
+            throw ControlFailure(Status.lost, "\(lost); the command was terminated", code: .lockLost)
         } catch let error as FlotillaError {
             let isLate = wait != nil && error.code == .timeout
             throw ControlFailure(isLate ? Status.late : Status.unavailable, reporting: error)
         }
         guard !ending.isForced else {
-            throw ControlFailure(Status.lost, "lock '\(lock)' was not renewed in time; the command was terminated")
+            throw ControlFailure(
+                Status.lost, "lock '\(lock)' was not renewed in time; the command was terminated", code: .lockLost)
         }
         guard ending.status == 0 else { throw ProgramEnded(status: ending.status) }
     }

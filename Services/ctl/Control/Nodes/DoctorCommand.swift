@@ -35,7 +35,8 @@ struct DoctorCommand: ControlCommand {
         let summary = output == .json ? try await json(doctor, context) : try await text(doctor, context)
         guard summary.problems == 0 else {
             throw ControlFailure(
-                ControlFailure.refused, "\(summary.problems.counted("problem")) in \(Self.trimmed(directory))")
+                ControlFailure.refused, "\(summary.problems.counted("problem")) in \(Self.trimmed(directory))",
+                code: .corrupted)
         }
     }
 

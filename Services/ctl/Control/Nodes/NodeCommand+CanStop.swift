@@ -42,7 +42,8 @@ extension NodeCommand {
             guard obstacles.isEmpty else {
                 throw ControlFailure(
                     ControlFailure.refused,
-                    "\(name) must not stop: \(obstacles.count.counted("cluster")) would have no leader")
+                    "\(name) must not stop: \(obstacles.count.counted("cluster")) would have no leader",
+                    code: .checkFailed)
             }
         }
 

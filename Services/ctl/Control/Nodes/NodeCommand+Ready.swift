@@ -46,7 +46,9 @@ extension NodeCommand {
             } else if obstacle == nil {
                 context.output.line("\(title) is ready")
             }
-            if let obstacle { throw ControlFailure(ControlFailure.refused, "\(title) is not ready: \(obstacle)") }
+            if let obstacle {
+                throw ControlFailure(ControlFailure.refused, "\(title) is not ready: \(obstacle)", code: .checkFailed)
+            }
         }
 
         /// What is missing; `nil` if the node is ready. Until `end`, that includes a node that does not answer.

@@ -44,7 +44,7 @@ struct QueueCommand: ParsableCommand {
                     .enqueueLater(body, key: key, milliseconds: UInt64((delay * 1_000).rounded(.up))))
             }
             guard case .enqueued(let id, let isNew) = reply else {
-                throw ControlFailure(ControlFailure.refused, "the queue \(global.cluster) is full")
+                throw ControlFailure(ControlFailure.refused, "the queue \(global.cluster) is full", code: .queueFull)
             }
             if global.output == .json {
                 try context.json(EnqueuedView(id: id, isNew: isNew))
@@ -87,7 +87,8 @@ struct QueueCommand: ParsableCommand {
             }
             if printed == 0 {
                 throw ControlFailure(
-                    ControlFailure.refused, "the queue \(global.cluster) had no message before the timeout")
+                    ControlFailure.refused, "the queue \(global.cluster) had no message before the timeout",
+                    code: .queueEmpty)
             }
         }
 
@@ -210,7 +211,7 @@ extension GlobalOptions {
             try await cluster(client, "queue", of: Queue.self).process(command(ids)).reply
         }
         guard case .done(let count) = reply, count == ids.count else {
-            throw ControlFailure(ControlFailure.refused, complaint)
+            throw ControlFailure(ControlFailure.refused, complaint, code: .notFound)
         }
     }
 }

@@ -36,7 +36,7 @@ struct TreeCommand: ControlCommand {
             return false
         }
         guard !drawing.rows.isEmpty || top == .root else {
-            throw ControlFailure(ControlFailure.refused, "not found: \(top)")
+            throw ControlFailure(ControlFailure.refused, "not found: \(top)", code: .notFound)
         }
         switch global.output {
         case .json: try context.json(drawing.rows.map(\.view))
