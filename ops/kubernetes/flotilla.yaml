@@ -2,9 +2,7 @@
 # the Secrets and what to edit here: the image, volumes, memory and client permissions.
 # For Prometheus, use pod-monitors.yaml or ../prometheus/prometheus.kubernetes.yml.
 #
-# WARNING: An automatic rollout can delete a pod while another pod is down, which leaves clusters without a majority.
-# Set the StatefulSet's update strategy to OnDelete before you change the pod template. See "Restarting and upgrading"
-# in the guide.
+# Applying this file does not restart the nodes. After you change their pod template, run ops/kubernetes/rollout.
 #
 # WARNING: Do not apply this file unchanged to nodes that run without TLS. Restarted nodes would reject the other nodes,
 # and clusters would lose their majority. See "Enabling TLS on existing pods" in the guide.
@@ -22,7 +20,7 @@ spec:
   ports:
     - {name: flotilla, port: 7401, targetPort: flotilla}
 ---
-# Allows one eviction at a time, for example during `kubectl drain`. Rollouts ignore this budget.
+# Allows one eviction at a time, for example during `kubectl drain`.
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
@@ -67,9 +65,11 @@ metadata:
 spec:
   serviceName: flotilla
   replicas: 3
-  # The pods must start together, because a node cannot become ready alone. With this policy, a rollout does not wait
-  # for unready pods with lower ordinals. See the warning at the top of this file.
+  # The pods must start together, because a node cannot become ready alone.
   podManagementPolicy: Parallel
+  # RollingUpdate would delete a pod while another pod is down, so ops/kubernetes/rollout replaces the pods instead.
+  # The null removes the defaults that Kubernetes has added to an existing StatefulSet.
+  updateStrategy: {type: OnDelete, rollingUpdate: null}
   selector:
     matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: node}
   template:
@@ -96,6 +96,12 @@ spec:
                 topologyKey: kubernetes.io/hostname
                 labelSelector:
                   matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: node}
+      topologySpreadConstraints:
+        - maxSkew: 1
+          topologyKey: topology.kubernetes.io/zone
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: flotilla, app.kubernetes.io/component: node}
       # All pods of a StatefulSet mount the same Secrets, and a subPath mount would not receive renewed certificates.
       # A separate container without open ports therefore copies this node's files, and the node sees only the copies.
       initContainers:
@@ -122,7 +128,7 @@ spec:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
           resources:
-            requests: {cpu: 5m, memory: 8Mi}
+            requests: {cpu: 5m, memory: 64Mi}
             limits: {memory: 64Mi}
           securityContext:
             allowPrivilegeEscalation: false
@@ -141,6 +147,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: POD_NAMESPACE
               valueFrom: {fieldRef: {fieldPath: metadata.namespace}}
+            # Kubernetes 1.35 and later copy this label from the host. Without the label, the node has no zone.
+            - name: FLOTILLA_ZONE
+              valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
             - {name: FLOTILLA_LISTEN, value: "0.0.0.0:7401"}
             - {name: FLOTILLA_ADVERTISE, value: "$(FLOTILLA_NAME).flotilla.$(POD_NAMESPACE).svc:7401"}
             - {name: FLOTILLA_DATA_DIR, value: /var/lib/flotilla/data}
@@ -161,7 +170,7 @@ spec:
             periodSeconds: 2
             failureThreshold: 1000000
           # Succeeds when the node's members have caught up and can vote. Until then, the disruption budget blocks the
-          # eviction of other pods, but a rollout can still delete a pod with a higher ordinal.
+          # eviction of other pods, and the rollout script waits.
           readinessProbe:
             exec: {command: [flotilla, node, ready, --endpoints, "127.0.0.1:7401", --timeout, "3"]}
             periodSeconds: 10
@@ -172,7 +181,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources:
-            requests: {cpu: 500m, memory: 1Gi}
+            requests: {cpu: 500m, memory: 4Gi}
             limits: {memory: 4Gi}
           securityContext:
             allowPrivilegeEscalation: false
@@ -260,7 +269,6 @@ spec:
           command: [flotilla-archiver, run]
           env:
             - {name: FLOTILLA_DATABASE, value: /var/lib/flotilla/archive.sqlite}
-            - {name: FLOTILLA_KEEP, value: "10"}
             - {name: FLOTILLA_LISTEN, value: "0.0.0.0:9465"}
             - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}
           envFrom: [configMapRef: {name: flotilla}]
@@ -276,7 +284,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources:
-            requests: {cpu: 50m, memory: 128Mi}
+            requests: {cpu: 50m, memory: 1Gi}
             limits: {memory: 1Gi}
           securityContext:
             allowPrivilegeEscalation: false
@@ -334,7 +342,7 @@ spec:
             timeoutSeconds: 5
             failureThreshold: 6
           resources:
-            requests: {cpu: 50m, memory: 64Mi}
+            requests: {cpu: 50m, memory: 512Mi}
             limits: {memory: 512Mi}
           securityContext:
             allowPrivilegeEscalation: false

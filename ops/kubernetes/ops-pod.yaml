@@ -33,6 +33,8 @@ spec:
         - {name: FLOTILLA_DATABASE, value: /var/lib/flotilla/archive.sqlite}
         - {name: FLOTILLA_CERTS_DIR, value: /etc/flotilla/certs}
       envFrom: [configMapRef: {name: flotilla}]
+      resources:
+        requests: {cpu: 50m, memory: 1Gi}
       securityContext:
         allowPrivilegeEscalation: false
         readOnlyRootFilesystem: true
