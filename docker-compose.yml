@@ -25,7 +25,7 @@
 # FLOTILLA_MEMORY_MAX_BYTES  memory limit of each node and of the gateway; empty means no limit (4294967296)
 # FLOTILLA_TLS               accept, or off to disable encryption (accept)
 # FLOTILLA_INTERVAL          seconds between the archiver's snapshots (as needed)
-# FLOTILLA_KEEP              number of snapshots that the archiver keeps per cluster (10)
+# FLOTILLA_KEEP              number of snapshots that the archiver keeps per cluster (see docs/operate/backup.md)
 # FLOTILLA_LOG_LEVEL         log level (info)
 # FLOTILLA_LOG_FORMAT        text or json (text)
 # FLOTILLA_DETAILS           pattern of cluster names for which the exporter reports per-member metrics (none)
@@ -165,7 +165,7 @@ services:
       FLOTILLA_ENDPOINTS: *endpoints
       FLOTILLA_DATABASE: /var/lib/flotilla/archive.sqlite
       FLOTILLA_INTERVAL: ${FLOTILLA_INTERVAL:-}
-      FLOTILLA_KEEP: ${FLOTILLA_KEEP:-10}
+      FLOTILLA_KEEP: ${FLOTILLA_KEEP:-}
       FLOTILLA_LISTEN: 0.0.0.0:9465
       FLOTILLA_LOG_LEVEL: ${FLOTILLA_LOG_LEVEL:-info}
       FLOTILLA_LOG_FORMAT: ${FLOTILLA_LOG_FORMAT:-text}
@@ -215,7 +215,7 @@ services:
       test: [CMD, http-ok, 127.0.0.1, "9466", /readyz]
 
   prometheus:
-    image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.5.0}
+    image: ${PROMETHEUS_IMAGE:-prom/prometheus:v3.13.3}
     restart: unless-stopped
     user: "65534:65534"
     read_only: true
@@ -235,7 +235,7 @@ services:
       test: [CMD, promtool, query, instant, "http://127.0.0.1:9090", vector(1)]
 
   grafana:
-    image: ${GRAFANA_IMAGE:-grafana/grafana:11.6.16}
+    image: ${GRAFANA_IMAGE:-grafana/grafana:13.4.1}
     restart: unless-stopped
     user: "472:0"
     read_only: true
@@ -251,6 +251,8 @@ services:
       GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION: "true"
       GF_ANALYTICS_REPORTING_ENABLED: "false"
       GF_ANALYTICS_CHECK_FOR_UPDATES: "false"
+      # On a read-only file system, an attempt to update the bundled Prometheus plugin leaves the plugin unloaded.
+      GF_PLUGINS_PREINSTALL_AUTO_UPDATE: "false"
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/grafana/dashboards/flotilla.json
     ports: ["${FLOTILLA_BIND:-127.0.0.1}:${GRAFANA_PORT:-3000}:3000"]
     volumes:
