@@ -191,7 +191,8 @@ test-etcd:
 		test_status test_certificates test_locks test_transport test_fuzz test_recipes test_manual
 
 test-fleet:
-	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_runbook test_operators test_lost_fleet test_health test_services
+	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_runbook test_operators test_lost_fleet test_health test_services \
+		test_rollout test_package_version
 
 test-released:
 	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_released_applications

@@ -20,8 +20,8 @@ jobs:
       # The package takes its version and its dates from git.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: make package
-      - name: Check that the programs are of the tag's release
-        run: test "$(.build/release/flotilla --version)" = "${GITHUB_REF_NAME%.*}"
+      - name: Check that the version matches the tag
+        run: test "$(dpkg-deb --field .build/packages/flotilla_*.deb Version)" = "$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
           name: debian-packages
@@ -36,12 +36,45 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - run: docker build -f ops/docker/Dockerfile -t "flotilla:$GITHUB_REF_NAME" .
-      - name: Check that the programs are of the tag's release
-        run: test "$(docker run --rm "flotilla:$GITHUB_REF_NAME" flotilla --version)" = "${GITHUB_REF_NAME%.*}"
+      - run: >-
+          docker build -f ops/docker/Dockerfile -t "flotilla:$GITHUB_REF_NAME"
+          --label "org.opencontainers.image.source=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+          --label "org.opencontainers.image.version=$GITHUB_REF_NAME" .
+      - name: Check that the version matches the tag
+        run: test "$(docker run --rm "flotilla:$GITHUB_REF_NAME" flotilla --version)" = "$GITHUB_REF_NAME"
       - run: docker save --output flotilla-image.tar "flotilla:$GITHUB_REF_NAME"
       - uses: actions/upload-artifact@v4
         with:
           name: image
           path: flotilla-image.tar
           if-no-files-found: error
+
+  # Only this job has write permissions, and it runs no code from the repository or its dependencies.
+  publish:
+    needs: [package, image]
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    permissions:
+      contents: write
+      packages: write
+    env:
+      GH_TOKEN: ${{ github.token }}
+      GH_REPO: ${{ github.repository }}
+    steps:
+      - uses: actions/download-artifact@v4
+        with:
+          merge-multiple: true
+      - name: Push the image
+        run: |
+          image=ghcr.io/${GITHUB_REPOSITORY,,}:$GITHUB_REF_NAME
+          docker load --input flotilla-image.tar
+          docker tag "flotilla:$GITHUB_REF_NAME" "$image"
+          docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin <<<"$GH_TOKEN"
+          docker push "$image"
+          echo "IMAGE=$image" >>"$GITHUB_ENV"
+      - name: Create the release with the packages
+        run: |
+          sha256sum -- *.deb >SHA256SUMS
+          changelog=$GITHUB_SERVER_URL/$GITHUB_REPOSITORY/blob/$GITHUB_REF_NAME/CHANGELOG.md
+          gh release create "$GITHUB_REF_NAME" ./*.deb SHA256SUMS --verify-tag --title "Flotilla $GITHUB_REF_NAME" \
+            --notes "Read the [changelog]($changelog) before you upgrade. The container image is $IMAGE."
