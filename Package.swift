@@ -341,7 +341,7 @@ let testTargets: [Target] = [
         "FlotillaArchiveTests",
         [
             "FlotillaArchive", "FlotillaClient", "FlotillaCommandLine", "FlotillaMachine", "FlotillaMachines",
-            "FlotillaStorage", "FlotillaWire", "FlotillaTestNode", grdb, nioCore, logging,
+            "FlotillaServing", "FlotillaStorage", "FlotillaWire", "FlotillaTestNode", grdb, nioCore, logging,
         ]),
     tests(
         "FlotillaExporterTests",

@@ -27,6 +27,14 @@ import Testing
         #expect(try isDeferred(), "only the log after the newest snapshot counts")
     }
 
+    @Test func `a state that has lost a quarter gets one new snapshot`() {
+        var detector = ShrinkDetector()
+        func shrinks(_ sizes: Int64...) -> [Bool] { sizes.map { detector.hasShrunk(to: $0, snapshotBytes: 100) } }
+        #expect(shrinks(80, 70, 70) == [false, true, true])
+        detector.noteSnapshot()
+        #expect(shrinks(70, 200, 140) == [false, false, true], "a low estimate is not a second shrink")
+    }
+
     @Test func `a small snapshot is never deferred`() throws {
         try shelf.add(10)
         #expect(try !isDeferred())

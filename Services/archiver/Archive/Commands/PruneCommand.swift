@@ -24,7 +24,7 @@ struct PruneCommand: ControlCommand {
 
     func execute(_ context: ControlContext) async throws {
         let settings = ServiceSettings(environment: context.environment)
-        let count = try settings.number("keep", keep, in: 1...1_000_000) ?? 10
+        let count = try settings.number("keep", keep, in: 1...1_000_000) ?? Retention.defaultCount
         let days = try settings.number("keep-days", keepDays, in: 0.0...36_500)
         try await archive.withDatabase(context, for: .changing) { database in
             let before = days.map { Date.now.addingTimeInterval(-$0 * 86_400).milliseconds }

@@ -28,7 +28,11 @@ struct RunCommand: ControlCommand {
     var checkInterval: String?
     @Option(help: "Seconds between snapshots of a cluster, however little it has changed. Replaces --check-interval.")
     var interval: String?
-    @Option(help: "The number of snapshots to keep for each cluster, at least one interval apart (default 10).")
+    @Option(
+        help: """
+            The number of snapshots to keep for each cluster, at least one interval apart (default: 10, and the history \
+            of the last day as far as it fits into half of the available disk space).
+            """)
     var keep: String?
     @Option(help: "The maximum number of days of history to keep (default: no limit).") var keepDays: String?
     @Option(help: "The zlib compression level, from 1 (fastest) to 9 (smallest) (default 3).") var level: String?
@@ -110,7 +114,7 @@ struct RunCommand: ControlCommand {
         }
         if let seconds = fixed ?? checked { configuration.interval = .seconds(seconds) }
         configuration.defersSnapshots = fixed == nil
-        if let count = try settings.number("keep", keep, in: 1...1_000_000) { configuration.keep = count }
+        configuration.keep = try settings.number("keep", keep, in: 1...1_000_000)
         configuration.keepDays = try settings.number("keep-days", keepDays, in: 0.0...36_500)
         if let level = try settings.number("level", level, in: 1...9) { configuration.level = level }
         configuration.archivesLogs = try !settings.flag("snapshots-only", snapshotsOnly)

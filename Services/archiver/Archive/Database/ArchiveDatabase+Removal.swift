@@ -106,7 +106,7 @@ extension ArchiveDatabase {
     }
 
     /// The snapshots of a cluster, the newest last.
-    private func candidates(of cluster: String) throws -> [Retention.Candidate] {
+    func candidates(of cluster: String) throws -> [Retention.Candidate] {
         let sql = """
             SELECT id, archivedAt,
               EXISTS (SELECT 1 FROM logChunk WHERE clusterID = ?1 AND firstIndex = logIndex + 1)

@@ -15,6 +15,16 @@ extension ArchiveDatabase {
         }
     }
 
+    /// The time of each cluster's oldest snapshot, in nanoseconds since 1970, by cluster ID.
+    func oldestRestorableTimes() throws -> [String: Int64] {
+        try reader.read { db in
+            let rows = try Row.fetchAll(db, sql: "SELECT clusterID, min(time) FROM snapshot GROUP BY clusterID")
+            return try rows.reduce(into: [:]) { times, row in
+                times[try row.decode(String.self, atIndex: 0)] = try row.decode(Int64.self, atIndex: 1)
+            }
+        }
+    }
+
     /// A snapshot by its number.
     ///
     /// - Throws: `ArchiveError` with `notFound`.

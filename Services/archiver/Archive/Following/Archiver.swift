@@ -18,8 +18,8 @@ package struct ArchiverConfiguration: Sendable {
     package var interval = Duration.seconds(300)
     /// Whether a large cluster gets a new snapshot only when its log has grown enough. Copies of the log are made meanwhile.
     package var defersSnapshots = true
-    /// How many snapshots of each cluster stay, about an interval apart.
-    package var keep = 10
+    /// How many snapshots of each cluster stay, about an interval apart; `nil` for the default restore window.
+    package var keep: Int?
     /// How many days back a restore can go at most; `nil` for no limit.
     package var keepDays: Double?
     /// zlib's level, 1 to 9.
@@ -44,6 +44,8 @@ package struct ArchiverConfiguration: Sendable {
 struct Archiver: Service {
     /// How often the retention is applied to all clusters.
     private static let sweepInterval = Duration.seconds(3_600)
+    /// How often the size of the archive is compared with its limit, at least.
+    private static let sizeCheckInterval = Duration.seconds(30)
     /// How many snapshots are read from one node at a time: each takes a processor to compress.
     private static let pullsAtOnce = 2
     /// How many logs catch up at one node at a time: each holds a few MiB.
@@ -55,6 +57,7 @@ struct Archiver: Service {
     /// Signalled for each new snapshot in the archive.
     let newSnapshots: Signal
     let logger: Logger
+    private let stateSizes = StateSizes()
 
     /// Archives until it is told to stop. Nodes that can't be reached are waited for.
     func run() async throws {
@@ -111,6 +114,7 @@ struct Archiver: Service {
         )
         try await withThrowingDiscardingTaskGroup { group in
             group.addTask { try await sweep() }
+            group.addTask { try await limitSize() }
             while true {
                 do {
                     let survey = try await FleetSurvey.take(
@@ -155,6 +159,19 @@ struct Archiver: Service {
         }
     }
 
+    private func limitSize() async throws {
+        let limit = SizeLimit(database: database, logger: logger)
+        while true {
+            do { try await limit.enforce(on: configuration.retention) } catch {
+                try Task.checkCancellation()
+                counters.noteFailure(error)
+                logger.warning("can't apply the archive's size limit: \(error)")
+            }
+            // Other programs change the free disk space too, so no event can trigger the check.
+            try await Task.sleep(for: min(configuration.interval, Self.sizeCheckInterval))
+        }
+    }
+
     private func follower(
         of cluster: FollowedCluster, _ client: FlotillaClient,
         _ limiters: (snapshots: KeyedSemaphores<NodeName>, logs: KeyedSemaphores<NodeName>)
@@ -164,6 +181,7 @@ struct Archiver: Service {
         logger[metadataKey: "id"] = "\(cluster.id)"
         return ClusterFollower(
             cluster: cluster, client: client, database: database, configuration: configuration, counters: counters,
-            limiters: limiters.snapshots, logLimiters: limiters.logs, newSnapshots: newSnapshots, logger: logger)
+            limiters: limiters.snapshots, logLimiters: limiters.logs, newSnapshots: newSnapshots, logger: logger,
+            stateSizes: stateSizes)
     }
 }

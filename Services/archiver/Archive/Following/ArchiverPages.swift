@@ -1,4 +1,5 @@
 import FlotillaServing
+import FlotillaWire
 import Foundation
 import Hummingbird
 
@@ -48,6 +49,7 @@ struct ArchiverPages: Sendable {
             Double(now.diskFull))
         addAges(of: now, to: &text)
         await addArchive(to: &text)
+        await addReach(of: now.clusters, to: &text)
         return text
     }
 
@@ -66,6 +68,20 @@ struct ArchiverPages: Sendable {
         text.add(
             "flotilla_archiver_oldest_log_age_seconds", .gauge,
             "The longest time since the archive had all that a cluster had committed.", age(freshness.map(\.log).min()))
+    }
+
+    private func addReach(of clusters: [FollowedCluster], to text: inout MetricsText) async {
+        // If the archive is unreadable, the series are absent, and the other metrics report the failure.
+        guard let times = try? await database.reading({ try $0.oldestRestorableTimes() }) else { return }
+        let namesakes = Dictionary(grouping: clusters, by: \.name)
+        for cluster in clusters {
+            guard let time = times[cluster.id.description] else { continue }
+            var labels: [MetricsText.Label] = [("cluster", cluster.name.description)]
+            if namesakes[cluster.name]?.count != 1 { labels.append(("cluster_id", cluster.id.description)) }
+            text.add(
+                "flotilla_archiver_oldest_restorable_timestamp_seconds", .gauge,
+                "The earliest time to which the cluster can be restored.", labels, Double(time) / 1e9)
+        }
     }
 
     /// Leaves out values that can't be read: the other metrics matter most when the archive is in trouble.

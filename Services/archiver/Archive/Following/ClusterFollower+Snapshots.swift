@@ -17,6 +17,7 @@ extension ClusterFollower {
     func keepSnapshots() async throws {
         var schedule = SnapshotSchedule(interval: configuration.interval)
         var source: Source?
+        var shrink = ShrinkDetector()
         var failed: ClusterView?
         var pause = Self.pause
         while !cluster.isRetired {
@@ -25,7 +26,7 @@ extension ClusterFollower {
             let latest = cluster.view
             let view = failed.flatMap { $0.mark != nil && $0.goal.term == latest.goal.term ? $0 : nil } ?? latest
             do {
-                let wait = try await archiveSnapshotIfDue(for: view, &schedule, &source)
+                let wait = try await archiveSnapshotIfDue(for: view, &schedule, &source, &shrink)
                 (failed, pause) = (nil, Self.pause)
                 await cluster.wakeSignal.wait(atMost: wait)
             } catch {
@@ -41,7 +42,8 @@ extension ClusterFollower {
 
     /// - Returns: how long to wait before the next check, unless `wakeSignal` comes first.
     private func archiveSnapshotIfDue(
-        for view: ClusterView, _ schedule: inout SnapshotSchedule, _ source: inout Source?
+        for view: ClusterView, _ schedule: inout SnapshotSchedule, _ source: inout Source?,
+        _ shrink: inout ShrinkDetector
     ) async throws -> Duration {
         let newest = try await database.reading { try $0.end(of: view.id).snapshot }
         guard newest?.includes(view.goal) != true, view.goal.index > .zero, !cluster.view.sources.isEmpty else {
@@ -56,7 +58,7 @@ extension ClusterFollower {
         let began = ContinuousClock.now
         try await database.writing { try $0.checkRoom() }
         if configuration.archivesLogs, newest != nil { try await waitForLog(through: view.goal.index) }
-        if !isNeeded, try await logSuffices(through: view.goal) {
+        if !isNeeded, try await logSuffices(through: view.goal, &shrink) {
             cluster.noteDeferredSnapshot()
             schedule.noteSnapshot(begunAt: began, wasNeeded: false)
             return .zero
@@ -66,21 +68,26 @@ extension ClusterFollower {
             if newest == nil, error is FlotillaError { try await archiveAnySnapshot() }
             throw error
         }
+        shrink.noteSnapshot()
         if let mark = view.mark { cluster.noteSnapshot(at: mark) }
         schedule.noteSnapshot(begunAt: began, wasNeeded: isNeeded)
         return .zero
     }
 
-    /// Whether the log is being archived, and is too short to be worth a snapshot.
-    private func logSuffices(through goal: AppliedEntry) async throws -> Bool {
+    /// Whether the log is being archived and is too short to be worth a snapshot, and the state has not shrunk.
+    private func logSuffices(through goal: AppliedEntry, _ shrink: inout ShrinkDetector) async throws -> Bool {
         let reading = cluster.reading
         guard let deferral = configuration.deferral, !reading.isStuck, reading.last ?? .zero >= goal.index else {
             return false
         }
-        return try await database.reading { [id = cluster.id] database in
-            try !database.end(of: id).isContradicted(by: goal)
-                && database.backlog(of: id).map { deferral.allows($0) } ?? false
+        let backlog = try await database.reading { [id = cluster.id] database in
+            try database.end(of: id).isContradicted(by: goal) ? nil : database.backlog(of: id)
         }
+        guard let backlog, deferral.allows(backlog) else { return false }
+        guard let member = cluster.view.sources.first,
+            let bytes = await stateSizes.bytes(of: member, maxAge: configuration.interval / 10, client: client)
+        else { return true }
+        return !shrink.hasShrunk(to: bytes, snapshotBytes: backlog.snapshotBytes)
     }
 
     /// Waits until the log is read through `index`, because a member removes entries when it takes a snapshot.

@@ -19,6 +19,7 @@ struct ClusterFollower: Sendable {
     /// Signalled for each new snapshot in the archive.
     let newSnapshots: Signal
     let logger: Logger
+    var stateSizes = StateSizes()
 
     /// Archives until it is cancelled, or the cluster is gone.
     func run() async throws {

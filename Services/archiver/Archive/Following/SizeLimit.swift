@@ -1,0 +1,45 @@
+import Logging
+
+/// Shortens the default restore window while the archive uses more than half of the disk space available to it.
+///
+/// The oldest history goes first, whichever cluster it belongs to. The snapshots that `Retention.count` requires are
+/// never removed, so the archive can still exceed the limit.
+struct SizeLimit {
+    let database: ArchiveDatabase
+    let logger: Logger
+
+    /// Removes history that only `retention.extendedSince` keeps, until the archive is within the limit.
+    func enforce(on retention: Retention) async throws {
+        guard retention.extendedSince != nil else { return }
+        var bytes = try await usedBytes()
+        let limit = try await database.reading { try $0.reserve.space().free } / 2 + bytes / 2
+        guard bytes > limit else { return }
+        var removed = 0
+        for step in try await steps(of: retention) where bytes > limit {
+            try Task.checkCancellation()
+            var shorter = retention
+            shorter.extendedSince = step.since
+            removed += try await database.writing { [shorter] in
+                try $0.prune(shorter, ofIdentity: step.cluster).snapshots
+            }
+            bytes = try await usedBytes()
+        }
+        guard removed > 0 else { return }
+        while try await database.writing({ try $0.shrink() }) { try Task.checkCancellation() }
+        logger.warning(
+            "shortened the restore window, because the archive uses more than half of the available disk space",
+            metadata: ["removed_snapshots": "\(removed)", "bytes": "\(bytes)", "limit": "\(limit)"])
+    }
+
+    private func usedBytes() async throws -> Int { try await database.reading { try $0.size().bytes } }
+
+    /// The times to which the start of each cluster's window can advance, the earliest first.
+    private func steps(of retention: Retention) async throws -> [(since: Int64, cluster: String)] {
+        var steps: [(since: Int64, cluster: String)] = []
+        for cluster in try await database.reading({ try $0.identities() }) {
+            let snapshots = try await database.reading { try $0.candidates(of: cluster) }
+            steps += retention.laterStarts(among: snapshots).map { ($0, cluster) }
+        }
+        return steps.sorted { $0 < $1 }
+    }
+}
