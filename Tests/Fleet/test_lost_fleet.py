@@ -223,7 +223,7 @@ class LostFleetTests(unittest.TestCase):
         until("the empty stores are archived", lambda: len({row["clusterID"] for row in archive.list()}) == 4)
 
         for name, outcome in archive.restore("--raise", status=1).items():
-            self.assertIn(f"`flotilla cluster delete {name}`", outcome["note"])
+            self.assertIn("add --replace", outcome["note"])
             flotilla("cluster", "delete", name)
         archive.wait_for_deletions(2)
         self.assertEqual(results(archive.restore("--raise")), {"store": "restored", "etcd": "restored"})

@@ -126,14 +126,16 @@ import Testing
         #expect(ran.status == 4, "\(ran)")
     }
 
-    @Test func `a restore says which later entries it leaves out`() async throws {
+    @Test func `only --snapshot leaves out later entries, and says so`() async throws {
         let shelf = try Shelf()
         try shelf.add(10)
         try shelf.addLog(11...110)
         let restore = ["restore", "--database", shelf.path, "--from", "kv", "--cluster", "c", "--members", "n1"]
         let nowhere = ["FLOTILLA_ENDPOINTS": "127.0.0.1:1"]
-        async let latest = run(restore + ["--to-index", "latest"], nowhere)
-        #expect(await run(restore, nowhere).errors.hasPrefix("note: 100 later entries of kv are left out"))
+        async let latest = run(restore, nowhere)
+        #expect(
+            await run(restore + ["--snapshot", "1"], nowhere).errors.hasPrefix(
+                "note: 100 later entries of kv are left out"))
         #expect(await !latest.errors.contains("note:"))
     }
 

@@ -95,7 +95,7 @@ import Testing
     }
 
     @Test func `a first member that another run has finished is not deleted`() async throws {
-        let (shelf, node) = (try Shelf(), try await TestNode.start("n1"))
+        let node = try await TestNode.start("n1")
         let cluster = try TestCluster("back", on: [node])
         func server(_ role: MemberRole) -> ServerSummary {
             let member = Member(
@@ -113,10 +113,8 @@ import Testing
             }
         }
         let client = try await FlotillaClient.connect(to: [node.address])
-        let restoration = FleetRestoration(
-            client: client, backups: shelf.database, moment: nil, raisesRevision: false, report: { _ in })
         let error = await #expect(throws: FlotillaError.self) {
-            try await restoration.delete(unfinished: server(.nonVoter))
+            try await Replacement.delete(unfinished: server(.nonVoter), client: client, report: { _ in })
         }
         #expect(error?.message == "another restore has finished back@n1 meanwhile")
         await client.shutdown()

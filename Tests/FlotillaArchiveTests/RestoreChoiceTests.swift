@@ -14,9 +14,12 @@ import Testing
     }
 
     private func choice(
-        _ archived: RestoreChoice.Archived..., holder: RestoreChoice.Holder? = nil, at moment: Int64? = nil
+        _ archived: RestoreChoice.Archived..., holder: RestoreChoice.Holder? = nil, at moment: Int64? = nil,
+        replaces: Bool = false, isNamed: Bool = false
     ) throws -> RestoreChoice {
-        RestoreChoice(try ClusterName("kv"), archived: archived, holders: holder.map { [$0] } ?? [], moment: moment)
+        RestoreChoice(
+            try ClusterName("kv"), archived: archived, holders: holder.map { [$0] } ?? [], moment: moment,
+            replaces: replaces, isNamed: isNamed)
     }
 
     @Test func `an identity shows what its cluster was restored from, in one direction only`() {
@@ -35,10 +38,71 @@ import Testing
     @Test func `a cluster that was restored before lives on in the new one`() throws {
         #expect(try choice(archived(old), archived(restored, from: 60)) == .restore(restored))
         #expect(try choice(archived(old), archived(restored, from: 60), at: 20) == .restore(old))
-        guard case .leaveOut = try choice(archived(old), archived(restored, from: 60, deletedAt: 70)) else {
-            Issue.record("a deleted cluster comes back")
-            return
+    }
+
+    @Test func `a deleted restore does not hide a source that was lost`() throws {
+        var unrecorded = archived(restored, from: 60)
+        unrecorded.isDeletedOnNodes = true
+        for attempt in [archived(restored, from: 60, deletedAt: 70), unrecorded] {
+            let failure = try #require(try choice(archived(old), attempt).failure)
+            #expect(failure.contains("\(old)") && failure.contains("\(restored)"))
+            #expect(try choice(archived(old), attempt, replaces: true) == .restore(old))
+            #expect(try choice(archived(old), attempt, archived(other), holder: .init(id: other)).failure != nil)
+            let next = ClusterID(restoredFrom: old, to: .latest(through: 0))
+            #expect(
+                try choice(archived(old), attempt, holder: .init(id: next), replaces: true)
+                    == .finish(old, holder: next))
+            let grandchild = ClusterID(restoredFrom: restored)
+            #expect(try choice(archived(old), attempt, archived(grandchild)) == .restore(grandchild))
         }
+        #expect(try choice(unrecorded) == .restore(restored))
+    }
+
+    @Test func `a request that restores nothing is a failure`() throws {
+        #expect(try choice(archived(old, deletedAt: 50), isNamed: true).failure?.contains("--from kv") == true)
+        #expect(try choice(holder: .init(id: old), at: 20).failure != nil)
+        #expect(try choice(holder: .init(id: old, hasLeader: false)).failure != nil)
+        let early = RestoreChoice.Holder(id: ClusterID(restoredFrom: old, to: RestorePoint(20)))
+        #expect(try choice(archived(old, deletedAt: 50), holder: early, replaces: true).failure != nil)
+    }
+
+    @Test func `--replace deletes only clusters that lack the requested state`() throws {
+        let early = RestoreChoice.Holder(id: ClusterID(restoredFrom: old, to: RestorePoint(20)))
+        #expect(try choice(archived(old), archived(early.id, from: 60), holder: early, replaces: true) == .replace(old))
+        #expect(try choice(archived(old), holder: early, at: 20, replaces: true) == .finish(old, holder: early.id))
+        for id in [old, other, restored] {
+            #expect(try choice(archived(old), holder: .init(id: id), at: 20, replaces: true) == .replace(old))
+        }
+        #expect(try choice(archived(old), holder: .init(id: old), replaces: true) == .leaveOut("it still runs"))
+        #expect(try choice(archived(old), holder: .init(id: old, hasLeader: false), replaces: true).failure != nil)
+        let stranger = RestoreChoice.Holder(id: ClusterID(high: 9, low: 9))
+        #expect(try choice(archived(old), archived(other), holder: stranger, replaces: true).failure != nil)
+    }
+
+    @Test func `--replace does not undo weeks of use without a restore point`() throws {
+        for id in [other, ClusterID(restoredFrom: old, to: RestorePoint(20))] {
+            var (source, current) = (archived(old), archived(id))
+            source.coveredUntil = 50
+            current.archivedAt = 8 * 86_400 * 1_000_000_000
+            current.lastArchivedAt = current.archivedAt
+            #expect(
+                try choice(source, current, holder: .init(id: id), replaces: true).failure?.contains("week") == true)
+            #expect(try choice(source, holder: .init(id: id), at: 30, replaces: true) == .replace(old))
+        }
+    }
+
+    @Test(arguments: [100, 1 << 24 - 1, 1 << 40] as [Int64])
+    func `a restore from outdated copies does not count as the latest state`(index: Int64) throws {
+        let holder = RestoreChoice.Holder(id: ClusterID(restoredFrom: old, to: .latest(through: index)))
+        var source = archived(old)
+        for last in [index - 1, index] {
+            source.lastIndex = last
+            #expect(try choice(source, holder: holder, replaces: true) == .finish(old, holder: holder.id))
+        }
+        source.lastIndex = index + 1
+        #expect(try choice(source, holder: holder, replaces: true) == .replace(old))
+        let ofEarlierRelease = ClusterID(restoredFrom: old, to: RestorePoint(nil))
+        #expect(try choice(source, holder: .init(id: ofEarlierRelease)) == .finish(old, holder: ofEarlierRelease))
     }
 
     @Test func `a restored cluster does not stand in for its source at an earlier moment`() throws {
@@ -55,7 +119,7 @@ import Testing
     @Test func `an empty cluster of the name is a failure, also after it was archived`() throws {
         let empty = RestoreChoice.Holder(id: other)
         for found in try [choice(archived(old), holder: empty), choice(archived(old), archived(other), holder: empty)] {
-            #expect(found.failure?.contains("`flotilla cluster delete kv`") == true)
+            #expect(found.failure?.contains("add --replace") == true)
         }
     }
 
@@ -75,7 +139,7 @@ import Testing
         for moment in [nil, 21] as [Int64?] {
             #expect(try choice(archived(old), holder: holder, at: moment).failure?.contains("different point") == true)
         }
-        #expect(try choice(archived(old), archived(holder.id, from: 60), holder: holder) == .leaveOut("it still runs"))
+        #expect(try choice(archived(old), archived(holder.id, from: 60), holder: holder).failure != nil)
     }
 
     @Test func `a restore of an outdated cluster does not count`() throws {

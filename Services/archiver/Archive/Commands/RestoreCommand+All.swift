@@ -35,7 +35,7 @@ extension RestoreCommand {
         let isText = archive.output == .text
         let outcomes = try await withClient(context) { client in
             try await FleetRestoration(
-                client: client, backups: backups, moment: moment, raisesRevision: raise,
+                client: client, backups: backups, moment: moment, raisesRevision: raise, replaces: replace,
                 report: { context.errors.line($0) }
             ).run(names, on: try members == nil ? nil : nodes()) { outcome, total in
                 let line = "[\(count.add(1, ordering: .relaxed).newValue)/\(total)] \(outcome.line)"

@@ -12,16 +12,16 @@ struct RestoreCommand: ControlCommand {
         commandName: "restore",
         abstract: "Creates new clusters from an archive, or from the data that a node has kept of a deleted member.",
         discussion: """
-            A restore starts from a snapshot. With --to-index or --to-time, it then replays the archived Raft log up \
-            to and including that entry or time. Without --snapshot, it uses the newest snapshot of the --from cluster \
-            that is not later than the target. A time that the archive does not cover is rejected. All data is \
-            verified first. If only a snapshot is restored, the new cluster's state is compared with the snapshot.
+            By default, a cluster is restored to its latest archived state. --to-index and --to-time select an earlier \
+            state, and a time that the archive does not cover is rejected. --snapshot without these options restores \
+            only that snapshot. All data is verified first.
 
             With --discarded, the cluster is restored from the files of a deleted member, which a node keeps for 7 \
             days by default. `flotilla-archiver discarded` lists these members. No archive is needed.
 
             With --all, every cluster that was not deleted is restored with its original name and size, to its latest \
-            state or to its state at --to-time. If the command is interrupted or some clusters fail, run it again.
+            state or to its state at --to-time. If the command is interrupted or some clusters fail, run it again. To correct a \
+            restore to the wrong point, run it again with --replace.
             """)
 
     @Option(help: "The nodes to connect to, separated by commas (default 127.0.0.1:7401).") var endpoints: String?
@@ -34,7 +34,8 @@ struct RestoreCommand: ControlCommand {
     var id: String?
     @Option(help: ArgumentHelp("The directory in which a node keeps a deleted member.", valueName: "directory"))
     var discarded: String?
-    @Option(help: ArgumentHelp("The last entry to restore, or 'latest'.", valueName: "index")) var toIndex: String?
+    @Option(help: ArgumentHelp("The last entry to restore, or 'latest' (the default).", valueName: "index"))
+    var toIndex: String?
     @Option(help: ArgumentHelp("The time to restore to, as in 2026-11-22T10:15:30Z.", valueName: "time"))
     var toTime: String?
     @Option(help: "The name of the new cluster.") var cluster: String?
@@ -55,6 +56,12 @@ struct RestoreCommand: ControlCommand {
             for clusters that an etcd gateway serves.
             """)
     var raise = false
+    @Flag(
+        help: """
+            Delete a cluster that already has the name, after checking the backup and the nodes. With --all, also \
+            restore clusters whose earlier restore was deleted.
+            """)
+    var replace = false
     @OptionGroup var archive: ArchiveOptions
 
     private struct View: Encodable {
@@ -113,7 +120,7 @@ struct RestoreCommand: ControlCommand {
             }
             return .index(LogIndex(index))
         }
-        guard let toTime else { return .snapshot }
+        guard let toTime else { return snapshot == nil ? .latest : .snapshot }
         guard let time = TimestampFormat.parse(toTime) else {
             throw ValidationError("--to-time '\(toTime)' is not a time from 1970 to 2261, as in 2026-11-22T10:15:30Z")
         }
@@ -127,6 +134,9 @@ struct RestoreCommand: ControlCommand {
             let server = try await DiscardedServer(in: path, files: AsyncFiles())
             let source = try DiscardedSource(server, to: toIndex == nil && toTime == nil ? nil : try target())
             try await source.checkMoment()
+            if let lack = server.lack, source.target == .latest {
+                context.note("entries after \(server.lastIndex) are missing from the restore: \(lack)")
+            }
             let restored = try await restore(source, context)
             return try show(restored, of: source, snapshot: nil, context)
         }
@@ -156,6 +166,7 @@ struct RestoreCommand: ControlCommand {
         try await withClient(context) { client in
             try await Restoration(
                 client: client, source: source, name: try newName(), nodes: try nodes(), raisesRevision: raise,
+                replaces: replace,
                 report: { context.errors.line($0) }
             ).run()
         }

@@ -145,5 +145,7 @@ struct CopyFolder: Backups {
         return known.snapshots.contains { $0.isLater(than: deletion.last) } ? nil : deletion.time
     }
 
+    func coverage(of cluster: String) -> Coverage? { nil }
+
     func namesWithoutSnapshot() -> [String] { identities.keys.filter { snapshots(of: $0).isEmpty }.sorted() }
 }

@@ -17,6 +17,8 @@ protocol Backups: Sendable {
 
     /// When a node has confirmed the deletion of a cluster, in nanoseconds since 1970.
     func recordedDeletion(of cluster: String) throws -> Int64?
+    /// The last time at which the backup of a cluster was known to be complete, if that is recorded.
+    func coverage(of cluster: String) throws -> Coverage?
     /// The names of clusters that are known to have existed, and have no snapshot.
     func namesWithoutSnapshot() throws -> [String]
 }
@@ -46,6 +48,14 @@ extension Backups {
                     + newest.map(\.origin).joined(separator: ", "))
         }
         return all
+    }
+
+    /// The last archived entry of a cluster, given its newest snapshot.
+    func lastEntry(after newest: ArchivedSnapshot) throws -> (index: Int64, time: Int64) {
+        guard let log = try lastLog(of: newest.clusterID), log.follows(newest) else {
+            return (newest.logIndex, newest.time)
+        }
+        return (log.lastIndex, log.lastTime)
     }
 
     /// When a cluster was deleted, in nanoseconds since 1970; `nil` if nothing shows that it was.

@@ -30,6 +30,16 @@ struct FleetRestoration: Sendable {
         var members: [String]?
         /// Why it was not restored, or what it lacks.
         var note: String?
+
+        fileprivate mutating func add(note text: String) { note = note.map { "\($0); \(text)" } ?? text }
+    }
+
+    /// The fleet before the first cluster is restored.
+    private struct Fleet {
+        let list: FlotillaClient.ClusterList
+        let site: RestoreSite
+        /// Empty without `--replace`.
+        let capabilities: NodeCapabilities
     }
 
     let client: FlotillaClient
@@ -37,6 +47,8 @@ struct FleetRestoration: Sendable {
     /// The moment to restore, in nanoseconds since 1970; `nil` for the latest state.
     let moment: UInt64?
     let raisesRevision: Bool
+    /// Whether clusters that prevent a restore are deleted.
+    let replaces: Bool
     /// Reports long waits.
     let report: @Sendable (String) -> Void
 
@@ -56,13 +68,19 @@ struct FleetRestoration: Sendable {
         let list = try await client.clusterList(timeout: Self.patience)
         let nodes = if let nodes { nodes } else { try await activeNodes(in: list) }
         let site = try await RestoreSite(client, nodes: nodes, leaders: nodes, raisesRevision: raisesRevision)
+        let capabilities = replaces ? try await NodeCapabilities(client, nodes: nodes) : NodeCapabilities(nodes: [:])
+        let fleet = Fleet(list: list, site: site, capabilities: capabilities)
         let holders = Dictionary(
             grouping: list.clusters.filter { [.running, .stopped].contains(list.presence(of: $0.id)) }, by: \.name)
         return try await inParallel(all, atOnce: Self.atOnce) { name in
             var outcome = Outcome(cluster: name.description, result: .failed)
             do {
-                let choice = try choose(name, snapshots[name.description] ?? [], holders[name] ?? [], list)
-                try await carryOut(choice, for: name, list, site, &outcome)
+                let present = holders[name, default: []].map { RestoreChoice.Holder($0, in: list) }
+                let archived = try await clusters(of: snapshots[name.description] ?? [], named: name, site)
+                let choice = RestoreChoice(
+                    name, archived: archived, holders: present, moment: moment.map { Int64(clamping: $0) },
+                    replaces: replaces, isNamed: names != nil)
+                try await carryOut(choice, for: name, archived, fleet, &outcome)
             } catch {
                 // The advice of a failure is for single restores. Here the same command goes on.
                 let cause = (error as? RestoreFailure)?.cause ?? error
@@ -90,37 +108,24 @@ struct FleetRestoration: Sendable {
         return active
     }
 
-    private func choose(
-        _ name: ClusterName, _ snapshots: [ArchivedSnapshot], _ holders: [ClusterPage.Cluster],
-        _ list: FlotillaClient.ClusterList
-    ) throws -> RestoreChoice {
-        guard !snapshots.isEmpty else {
-            return holders.isEmpty ? .fail("there is no snapshot of it") : .leaveOut("it runs, and has no snapshot yet")
+    /// The backup lacks the deletion of a wrong attempt if the archiver was stopped, or the copies were downloaded earlier.
+    private func clusters(
+        of snapshots: [ArchivedSnapshot], named name: ClusterName, _ site: RestoreSite
+    ) async throws -> [RestoreChoice.Archived] {
+        var clusters = try backups.clusters(of: snapshots)
+        let undeleted = clusters.indices.filter { clusters[$0].deletedAt == nil }
+        guard undeleted.count > 1 else { return clusters }
+        for index in undeleted {
+            clusters[index].isDeletedOnNodes = try await site.knowsDeletion(of: clusters[index].id, named: name, client)
         }
-        let archived = try Dictionary(grouping: snapshots, by: \.clusterID).sorted { $0.key < $1.key }.map {
-            text, own in
-            guard let id = ClusterID(text), let newest = own.max(by: { $1.isLater(than: $0) }) else {
-                throw ArchiveError(.damaged, "'\(text)' is not a cluster ID; run `verify` for details")
-            }
-            return RestoreChoice.Archived(
-                id: id, begins: own.map(\.time).min() ?? newest.time,
-                archivedAt: (own.map(\.archivedAt).min() ?? 0) &* 1_000_000,
-                deletedAt: try backups.deletion(after: newest),
-                origin: newest.origin)
-        }
-        let present = holders.map { cluster in
-            let servers = list.servers[cluster.id] ?? []
-            return RestoreChoice.Holder(
-                id: cluster.id, hasLeader: cluster.leader != nil,
-                isUnfinished: servers.count == 1 && servers[0].awaitsRestore)
-        }
-        return RestoreChoice(name, archived: archived, holders: present, moment: moment.map { Int64(clamping: $0) })
+        return clusters
     }
 
     private func carryOut(
-        _ choice: RestoreChoice, for name: ClusterName, _ list: FlotillaClient.ClusterList, _ site: RestoreSite,
+        _ choice: RestoreChoice, for name: ClusterName, _ archived: [RestoreChoice.Archived], _ fleet: Fleet,
         _ outcome: inout Outcome
     ) async throws {
+        let (list, site) = (fleet.list, fleet.site)
         switch choice {
         case .leaveOut(let reason): (outcome.result, outcome.note) = (.leftOut, reason)
         case .fail(let reason): outcome.note = reason
@@ -128,14 +133,23 @@ struct FleetRestoration: Sendable {
             _ = try await verify(name, id)
             outcome.note = advice
         case .restore(let id, let remains):
-            outcome.archivedID = id.description
-            try await restore(name, from: id, deleting: remains.flatMap { list.servers[$0]?.first }, site, &outcome)
-            outcome.result = .restored
+            try await restore(name, from: id, among: archived, site, &outcome) { _, _ in
+                guard let member = remains.flatMap({ list.servers[$0]?.first }) else { return }
+                try await Replacement.delete(unfinished: member, client: client, report: report)
+            }
+        case .replace(let id):
+            try await restore(name, from: id, among: archived, site, &outcome) { needs, nodes in
+                try await Replacement(client: client, name: name, list: list, report: report)
+                    .freeName(for: needs, on: nodes, fleet.capabilities)
+            }
         case .finish(let id, let holder):
             outcome.archivedID = id.description
             try checkLeader(of: name, list.servers[holder] ?? [], site)
             try await finish(name, from: id, as: holder, site, &outcome)
             if raisesRevision { try await raiseIfMissed(name, from: id, &outcome) }
+            if holder.restorePoint == .chosenSingly {
+                outcome.add(note: "it was restored individually, and keeps the restore point that was chosen then")
+            }
             outcome.result = .restoredEarlier
         }
     }
@@ -156,35 +170,31 @@ struct FleetRestoration: Sendable {
         return (source, verified, old)
     }
 
+    /// - Parameter freeName: called after the backup has been verified.
     private func restore(
-        _ name: ClusterName, from id: ClusterID, deleting remains: ServerSummary?, _ site: RestoreSite,
-        _ outcome: inout Outcome
+        _ name: ClusterName, from id: ClusterID, among archived: [RestoreChoice.Archived], _ site: RestoreSite,
+        _ outcome: inout Outcome, freeName: (RestoreNeeds, [NodeName]) async throws -> Void
     ) async throws {
+        outcome.archivedID = id.description
         let (source, verified, old) = try await verify(name, id)
-        if let remains { try await delete(unfinished: remains) }
         let nodes = site.voters(of: name, as: old)
+        try await freeName(verified.needs, nodes)
+        let latest = RestorePoint.latest(through: archived.first { $0.id == id }?.lastIndex ?? 0)
         let end = try await Restoration(
             client: client, source: source, name: name, nodes: nodes, raisesRevision: raisesRevision,
-            point: RestorePoint(moment.map { Int64(clamping: $0) }), reportsSteps: false, report: report
+            point: moment.map { RestorePoint(Int64(clamping: $0)) } ?? latest, reportsSteps: false, report: report
         ).startFirstMember(of: verified, at: site)
         (outcome.index, outcome.time) = (end.index.rawValue, TimestampFormat.text(Int64(clamping: end.time)))
         try await complete(name, on: nodes, voters: 1, as: old, site, &outcome)
+        if let original = archived.first(where: { id.isRestored(from: $0.id) && $0.deletedAt == nil }),
+            !id.restorePoint.satisfies(nil, ofBackupThrough: original.lastIndex)
+        {
+            outcome.add(note: "this backup continues an earlier restore, which may lack writes of \(original.origin)")
+        }
+        outcome.result = .restored
     }
 
     // MARK: What an earlier run has left
-
-    /// Deletes a first member that has not got all data. Its node is asked again first: another run may have finished it
-    /// since the list was made, and then it may have taken writes.
-    func delete(unfinished server: ServerSummary) async throws {
-        try await Retrying(report: report).run("\(server.id) to be deleted") {
-            let servers = try await client.servers(named: server.id, timeout: Self.patience) ?? []
-            guard let current = servers.first(where: { $0.uid == server.uid }) else { return }
-            guard current.awaitsRestore else {
-                throw FlotillaError(.clusterExists, "another restore has finished \(server.id) meanwhile")
-            }
-            try await client.deleteServer(server.id, uid: server.uid, timeout: Self.patience)
-        }
-    }
 
     /// Fails at once if a cluster lacks its leader because of a node that is not used any more.
     private func checkLeader(of name: ClusterName, _ servers: [ServerSummary], _ site: RestoreSite) throws {
@@ -239,7 +249,7 @@ struct FleetRestoration: Sendable {
         guard try await tree.query(.revision, timeout: Self.patience).revision < last.time / 1_000 else { return }
         let raised = try await tree.process(.raiseRevision(Int64(clamping: Restoration.floor)), timeout: Self.patience)
         if case .refused(let refusal) = raised.reply.outcome { throw FlotillaError(refusal) }
-        outcome.note = [outcome.note, "its revision is raised now"].compactMap { $0 }.joined(separator: "; ")
+        outcome.add(note: "its revision is raised now")
     }
 
     // MARK: Members
@@ -270,7 +280,11 @@ struct FleetRestoration: Sendable {
     }
 }
 
-extension ServerSummary {
-    /// Whether it is the first member of a restored cluster, and has not got its vote.
-    fileprivate var awaitsRestore: Bool { configuration.members.map(\.role) == [.nonVoter] }
+extension RestoreChoice.Holder {
+    fileprivate init(_ cluster: ClusterPage.Cluster, in list: FlotillaClient.ClusterList) {
+        let members = list.servers[cluster.id] ?? []
+        self.init(
+            id: cluster.id, hasLeader: cluster.leader != nil,
+            isUnfinished: members.count == 1 && members[0].awaitsRestore)
+    }
 }

@@ -6,7 +6,7 @@ import NIOCore
 struct LogRewriter {
     private let target: RestoreTarget
     /// The machine version in effect.
-    private var version: MachineVersion
+    private(set) var version: MachineVersion
     /// The last entry that was returned; at first, the snapshot's last entry.
     private(set) var last: (index: LogIndex, term: Term, time: UInt64)
     /// Whether the target or the end of the old cluster has been reached.

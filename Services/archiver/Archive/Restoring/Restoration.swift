@@ -22,6 +22,8 @@ struct Restoration {
     let nodes: [NodeName]
     /// Whether a tree gets a floor for its revisions too, which drops its history.
     var raisesRevision = false
+    /// Whether `run` deletes a cluster that already has the name.
+    var replaces = false
     var point = RestorePoint.chosenSingly
     /// Whether each step is reported, and not only long waits.
     var reportsSteps = true
@@ -47,8 +49,14 @@ struct Restoration {
         let verified = try await VerifiedSource(source)
         // Nodes check the name themselves, unless they have an earlier release.
         let list = try await client.clusterList(timeout: .seconds(10))
-        guard !list.clusters.contains(where: { $0.name == name && list.presence(of: $0.id) != .lost }) else {
-            throw FlotillaError(.clusterExists, "there is a cluster named \(name)")
+        let replacement = Replacement(client: client, name: name, list: list, report: report)
+        if !replacement.holders.isEmpty {
+            guard replaces else {
+                throw FlotillaError(
+                    .clusterExists, "there is a cluster named \(name). Choose another name, or delete it with --replace"
+                )
+            }
+            try await replacement.freeName(for: verified.needs, on: nodes, NodeCapabilities(client, nodes: nodes))
         }
         let end = try await startFirstMember(of: verified, at: site)
         return (end, try await members.add(on: nodes))

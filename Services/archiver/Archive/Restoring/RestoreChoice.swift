@@ -12,6 +12,13 @@ enum RestoreChoice: Equatable {
         var deletedAt: Int64?
         /// Tells it from namesakes in messages.
         var origin = ""
+        var lastIndex: Int64 = 0
+        /// When its newest snapshot was archived.
+        var lastArchivedAt: Int64 = 0
+        /// When the archiver last saw it running. Copies do not record this time.
+        var coveredUntil: Int64?
+        /// Whether a node confirms a deletion that the backup does not record.
+        var isDeletedOnNodes = false
     }
 
     /// A cluster on the nodes.
@@ -28,74 +35,106 @@ enum RestoreChoice: Equatable {
     case finish(ClusterID, holder: ClusterID)
     /// Nothing is missing, for this reason.
     case leaveOut(String)
-    /// This cluster can't be restored while the holder exists. The text advises to delete that, so verify the cluster first.
+    /// Delete the holder, and restore this cluster.
+    case replace(ClusterID)
+    /// This cluster is not restored without the operator's consent. The text may advise a deletion, so verify the
+    /// backup first.
     case blocked(ClusterID, String)
     case fail(String)
 
-    /// - Parameter moment: `nil` for the latest state.
-    init(_ name: ClusterName, archived: [Archived], holders: [Holder], moment: Int64?) {
-        let time = moment ?? .max
-        let archived = archived.map { cluster in
-            guard archived.contains(where: { cluster.id.isRestored(from: $0.id) }) else { return cluster }
-            // The first snapshot of a restored cluster may have the time of its source, at which it did not exist.
-            var restored = cluster
-            restored.begins = max(cluster.begins, cluster.archivedAt)
-            return restored
-        }
-        let begun = archived.filter { $0.begins <= time }
-        // A cluster that was restored lives on in the new one.
-        let last = begun.filter { old in !begun.contains { $0.id.isRestored(from: old.id) } }
-        let living = last.filter { $0.deletedAt.map { $0 > time } ?? true }
-        if living.isEmpty {
-            self = Self.withoutLiving(archived, last: last, time: time)
+    /// - Parameters:
+    ///   - moment: `nil` for the latest state.
+    ///   - replaces: whether `--replace` is given.
+    ///   - isNamed: whether `--clusters` names the cluster.
+    init(
+        _ name: ClusterName, archived: [Archived], holders: [Holder], moment: Int64?, replaces: Bool = false,
+        isNamed: Bool = false
+    ) {
+        let rules = Rules(name: name, history: NameHistory(archived, at: moment), moment: moment, replaces: replaces)
+        if archived.isEmpty {
+            let runs = moment == nil && holders.contains(where: \.hasLeader)
+            self = runs ? .leaveOut("it runs, and has no snapshot yet") : .fail("there is no snapshot of it")
+        } else if holders.count > 1 {
+            self = .fail("\(holders.count) clusters have this name now; see `flotilla cluster list`")
         } else if let holder = holders.first {
-            self =
-                holders.count > 1
-                ? .fail("\(holders.count) clusters have this name now; see `flotilla cluster list`")
-                : Self.choose(name, beside: holder, living: living, archived: archived, moment: moment)
-        } else if living.count > 1 {
-            self = .fail(
-                "\(living.count) clusters had this name, and none is known to be deleted. Restore one with --from \(name) "
-                    + "--id: \(living.map(\.origin).joined(separator: ", "))")
+            self = rules.choose(beside: holder)
         } else {
-            self = .restore(living[0].id)
+            self = rules.history.living.isEmpty ? rules.withoutLiving(isNamed: isNamed) : rules.chooseForFreeName()
         }
     }
+}
 
-    private static func withoutLiving(_ archived: [Archived], last: [Archived], time: Int64) -> RestoreChoice {
-        guard let later = archived.map(\.begins).filter({ $0 > time }).min() else {
-            return .leaveOut("it was deleted at \(TimestampFormat.text(last.compactMap(\.deletedAt).max() ?? 0))")
-        }
-        // Older snapshots may have been pruned.
-        return .fail(
+private struct Rules {
+    typealias Archived = RestoreChoice.Archived
+    typealias Holder = RestoreChoice.Holder
+
+    let name: ClusterName
+    let history: NameHistory
+    let moment: Int64?
+    let replaces: Bool
+
+    func chooseForFreeName() -> RestoreChoice {
+        guard history.living.count == 1, let source = history.living.first else { return ambiguous(history.living) }
+        // The operator may have deleted a wrong attempt, or a cluster that is no longer needed.
+        guard !replaces, let deleted = history.descendants(of: source).first else { return .restore(source.id) }
+        return .blocked(
+            source.id,
             """
-            its oldest snapshot is from \(TimestampFormat.text(later)). If it was created after the requested time, \
-            nothing is missing
-            """
-        )
+            cluster \(source.origin) was lost, and its restore \(deleted.origin) was deleted. To restore the lost \
+            cluster again, add --replace. If it is no longer needed, remove the backups of \(source.id)
+            """)
     }
 
-    private static func choose(
-        _ name: ClusterName, beside holder: Holder, living: [Archived], archived: [Archived], moment: Int64?
-    ) -> RestoreChoice {
-        let isArchived = living.contains { $0.id == holder.id }
-        let replacing = "run `flotilla cluster delete \(name)`, and restore again"
-        // A running archiver may have archived the restored cluster meanwhile.
-        let isCurrent = isArchived && moment == nil
-        if let source = (isCurrent ? archived : living).first(where: { holder.id.isRestored(from: $0.id) }) {
-            if holder.isUnfinished { return .restore(source.id, remains: holder.id) }
-            if [.chosenSingly, RestorePoint(moment)].contains(holder.id.restorePoint) {
-                return .finish(source.id, holder: holder.id)
-            }
-            if !isCurrent {
-                return .blocked(source.id, "it was restored to a different point in time. To replace it, \(replacing)")
-            }
-        } else if let lost = living.first(where: { $0.id != holder.id }) {
-            return .blocked(
-                lost.id,
-                "another cluster has this name (\(holder.id)). A program may have created it, empty. To replace it, stop "
-                    + "that program, \(replacing). To keep it, remove the backups of \(lost.id)")
+    func withoutLiving(isNamed: Bool) -> RestoreChoice {
+        if let later = history.nextBeginning {
+            // Older snapshots may have been pruned.
+            return .fail(
+                """
+                its oldest snapshot is from \(TimestampFormat.text(later)). If it was created after the requested \
+                time, nothing is missing
+                """)
         }
+        let reason = "it was deleted at \(TimestampFormat.text(history.begun.compactMap(\.deletedAt).max() ?? 0))"
+        return isNamed ? .fail("\(reason). Restore it with --from \(name), or with --to-time") : .leaveOut(reason)
+    }
+
+    func choose(beside holder: Holder) -> RestoreChoice {
+        let others = history.living.filter { $0.id != holder.id }
+        let isArchived = history.living.count > others.count
+        // A running archiver may have archived the restored cluster, or the deletion of its source.
+        let sources = moment == nil && (isArchived || others.isEmpty) ? history.begun : others
+        if let source = sources.first(where: { holder.id.isRestored(from: $0.id) }) {
+            return choose(beside: holder, restoredFrom: source)
+        }
+        guard others.count <= 1 else { return ambiguous(others) }
+        if let lost = others.first {
+            return replace(
+                holder, with: lost,
+                because: "another cluster has this name (\(holder.id)). If a program has created it, stop that program")
+        }
+        return isArchived ? choose(survivor: holder) : withoutLiving(isNamed: false)
+    }
+
+    private func choose(beside holder: Holder, restoredFrom source: Archived) -> RestoreChoice {
+        let isDeleted = moment == nil && source.deletedAt != nil
+        if holder.isUnfinished {
+            return isDeleted
+                ? .fail("a restore of the deleted cluster \(source.id) was interrupted. Repeat it with --replace")
+                : .restore(source.id, remains: holder.id)
+        }
+        let point = holder.id.restorePoint
+        let isWanted =
+            point == .chosenSingly
+            ? !replaces || moment == nil : point.satisfies(moment, ofBackupThrough: source.lastIndex)
+        if isWanted { return .finish(source.id, holder: holder.id) }
+        let reason = "it was restored to a different point in time"
+        guard isDeleted else { return replace(holder, with: source, because: reason) }
+        // If replacing the holder were interrupted, the next run would find only deleted clusters, and skip the name.
+        return history.hasSuperseded(holder.id, source)
+            ? choose(survivor: holder) : failWithoutReplacing(source, "\(reason), and the original was deleted")
+    }
+
+    private func choose(survivor holder: Holder) -> RestoreChoice {
         guard holder.hasLeader else {
             return .blocked(
                 holder.id,
@@ -104,8 +143,36 @@ enum RestoreChoice: Equatable {
                 server delete`, and restore again
                 """)
         }
-        return isCurrent
-            ? .leaveOut("it still runs")
-            : .blocked(holder.id, "it still runs. To restore it to that point in time, \(replacing)")
+        guard moment != nil else { return .leaveOut("it still runs") }
+        return replaces
+            ? .replace(holder.id)
+            : .blocked(holder.id, "it still runs. To delete it and restore that point in time, add --replace")
+    }
+
+    private func replace(_ holder: Holder, with source: Archived, because reason: String) -> RestoreChoice {
+        if history.hasSuperseded(holder.id, source) {
+            return failWithoutReplacing(source, "\(reason). The running cluster is over a week newer than the backup")
+        }
+        if replaces { return .replace(source.id) }
+        return .blocked(
+            source.id,
+            """
+            \(reason). To delete the running cluster and restore \(source.origin), add --replace. To keep the running \
+            cluster, remove the backups of \(source.id)
+            """)
+    }
+
+    private func failWithoutReplacing(_ source: Archived, _ reason: String) -> RestoreChoice {
+        .fail(
+            """
+            \(reason). To replace the running cluster, use --replace with --to-time, or with --from \(name) --id \
+            \(source.id). To keep the running cluster, remove the backups of \(source.id)
+            """)
+    }
+
+    private func ambiguous(_ clusters: [Archived]) -> RestoreChoice {
+        .fail(
+            "\(clusters.count) clusters had this name, and none is known to be deleted. Restore one with --from \(name) "
+                + "--id: \(clusters.map(\.origin).joined(separator: ", "))")
     }
 }

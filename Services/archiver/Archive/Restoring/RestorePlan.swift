@@ -46,10 +46,7 @@ struct RestorePlan {
     func notes(_ backups: any Backups) throws -> [String] {
         let all = try backups.snapshots(ofOne: snapshot.cluster, identity: snapshot.clusterID)
         let newest = all.last ?? snapshot
-        var end = (index: newest.logIndex, time: newest.time)
-        if let log = try backups.lastLog(of: snapshot.clusterID), log.follows(newest) {
-            end = (log.lastIndex, log.lastTime)
-        }
+        let end = try backups.lastEntry(after: newest)
         var notes: [String] = []
         if target == .snapshot, end.index > snapshot.logIndex {
             notes.append(

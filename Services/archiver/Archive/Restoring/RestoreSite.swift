@@ -1,6 +1,7 @@
 import FlotillaClient
 import FlotillaFleet
 import FlotillaWire
+import NIOCore
 
 /// The nodes that get the members of restored clusters. They are checked once, before anything is created.
 struct RestoreSite: Sendable {
@@ -58,6 +59,15 @@ struct RestoreSite: Sendable {
     }
 
     func has(_ node: NodeName) -> Bool { nodes[node] != nil }
+
+    /// Whether one of the nodes has recorded the deletion of a cluster.
+    func knowsDeletion(of id: ClusterID, named name: ClusterName, _ client: FlotillaClient) async throws -> Bool {
+        for node in nodes.values
+        where try await client.knowsDeletion(of: id, named: name, at: node.address, by: .now() + .seconds(10)) {
+            return true
+        }
+        return false
+    }
 
     func node(named name: NodeName) throws -> Hello.Node {
         guard let node = nodes[name] else { throw FlotillaError(.unreachable, "node \(name) was not checked") }

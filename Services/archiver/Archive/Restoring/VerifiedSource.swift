@@ -1,5 +1,6 @@
 import FlotillaStorage
 import FlotillaWire
+import NIOCore
 
 /// A source of which every byte that a restore needs has been read and checked.
 struct VerifiedSource {
@@ -8,19 +9,28 @@ struct VerifiedSource {
     let rewriter: LogRewriter
     /// The old cluster's members and size at the target; `nil` if the source does not tell.
     let configuration: ClusterConfiguration?
+    let needs: RestoreNeeds
 
     init(_ source: any RestoreSource) async throws {
-        let snapshot = try await source.snapshot == nil ? nil : source.readSnapshot { _, _ in }
+        var (fileBytes, entryBytes) = (0, 0)
+        func measure(_ content: SnapshotPart.Content, _: inout SnapshotVerifier) {
+            if case .file(let bytes, _) = content { fileBytes += bytes.readableBytes }
+            if case .entries(let bytes, _) = content { entryBytes += bytes.readableBytes }
+        }
+        let snapshot = try await source.snapshot == nil ? nil : source.readSnapshot(measure)
         let start = LogRewriter(
             after: snapshot.map { ($0.metadata.index, $0.metadata.term, $0.metadata.time) } ?? (.zero, .zero, 0),
             version: snapshot?.metadata.machineVersion ?? MachineVersion(0), to: source.target)
         var trial = start
         try await source.readLog { stretch in
-            _ = try trial.rewrite(stretch)
+            entryBytes += try trial.rewrite(stretch).readableBytes
             return !trial.isAtEnd
         }
         self.snapshot = snapshot
         rewriter = start
         configuration = trial.configuration ?? snapshot?.metadata.configuration
+        needs = RestoreNeeds(
+            machine: source.machine, version: trial.version, memoryBytes: UInt64(fileBytes),
+            diskBytes: UInt64(fileBytes + entryBytes))
     }
 }

@@ -1,0 +1,96 @@
+import FlotillaClient
+import FlotillaFleet
+import FlotillaWire
+import NIOCore
+
+/// What a backup requires of each node that gets a member.
+struct RestoreNeeds {
+    var machine: String
+    /// The version of the state machine at the restore point.
+    var version: MachineVersion
+    /// The size of the snapshot's in-memory part. The log after the snapshot can add to the state.
+    var memoryBytes: UInt64
+    /// The size of the whole snapshot and the log.
+    var diskBytes: UInt64
+}
+
+/// Predicts whether nodes will accept a backup. The nodes check only when the name is free, which is too late for
+/// `--replace`.
+struct NodeCapabilities: Sendable {
+    struct Node: Sendable {
+        var overview: NodeOverview
+        var mark = NodeMark.active
+        var machines: [NodeVersions.Machine]
+    }
+
+    let nodes: [NodeName: Node]
+
+    /// - Parameter replaced: the cluster whose memory and disk space become available.
+    /// - Throws: `FlotillaError` with `refused`.
+    func check(_ needs: RestoreNeeds, on names: [NodeName], replacing replaced: ClusterName) throws {
+        for name in names {
+            guard let node = nodes[name] else { throw FlotillaError(.unreachable, "node \(name) was not checked") }
+            if let obstacle = node.obstacle(to: needs, replacing: replaced) {
+                throw FlotillaError(.refused, "nothing was deleted: \(obstacle.reason(on: name))")
+            }
+        }
+    }
+}
+
+extension NodeCapabilities {
+    /// Queries the nodes, and checks that the client has the permission to restore.
+    init(_ client: FlotillaClient, nodes names: [NodeName]) async throws {
+        let timeout = Duration.seconds(10)
+        let roster = try await client.roster(timeout: timeout)
+        let reports = try await client.upgradeStatus(timeout: timeout).nodes
+        var nodes: [NodeName: Node] = [:]
+        for name in names {
+            guard let report = reports.first(where: { $0.name == name }), let versions = report.versions else {
+                throw FlotillaError(.unreachable, "nothing was deleted: node \(name) did not list its state machines")
+            }
+            try await Self.checkPermission(of: client, at: report.address)
+            nodes[name] = Node(
+                overview: try await client.overview(at: report.address, timeout: timeout),
+                mark: roster?.currentDisk(of: name)?.mark ?? .active, machines: versions.machines)
+        }
+        self.init(nodes: nodes)
+    }
+
+    /// Deleting a cluster requires fewer permissions than restoring it. A node checks permissions before arguments, so
+    /// a request without IDs tests the permission and creates nothing.
+    private static func checkPermission(of client: FlotillaClient, at address: NodeAddress) async throws {
+        let request = ArchiveRequest.RestoreServer(
+            cluster: .none, name: try ClusterName("permission-check"), uid: .none, machine: "kv",
+            machineConfiguration: ByteBuffer(), timeoutMilliseconds: 0)
+        do { try await client.restoreServer(request, at: address, timeout: .seconds(10)) } catch let error
+            as FlotillaError where error.code == .invalidArgument
+        {
+            // The request has passed the permission check.
+        }
+    }
+}
+
+extension NodeCapabilities.Node {
+    fileprivate func obstacle(to needs: RestoreNeeds, replacing replaced: ClusterName) -> Eligibility.Obstacle? {
+        guard mark == .active else { return .marked(mark) }
+        guard let machine = machines.first(where: { $0.name == needs.machine }),
+            machine.lowest <= needs.version, needs.version <= machine.highest
+        else {
+            return .lacksMachine(needs.machine, needs.version)
+        }
+        let member = overview.servers.first { $0.cluster == replaced }
+        func value(_ name: String) -> UInt64? { overview.values.first { $0.name == name }?.value }
+        func growth(to bytes: UInt64, from name: String) -> UInt64 {
+            bytes - min(bytes, member?.values.first { $0.name == name }?.value ?? 0)
+        }
+        if let limit = value("state_max_bytes"), limit > 0,
+            growth(to: needs.memoryBytes, from: "state_bytes") > limit - min(limit, value("state_bytes") ?? 0)
+        {
+            return .lacks(.memory)
+        }
+        if let free = value("disk_free_bytes"), growth(to: needs.diskBytes, from: "live_bytes") > free {
+            return .lacks(.disk)
+        }
+        return nil
+    }
+}
