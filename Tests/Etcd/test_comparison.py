@@ -140,6 +140,18 @@ class ComparisonTests(unittest.TestCase):
             last = revision(self.same("kv/txn", {"success": operations}))
         self.assertEqual(*[events(watch, last) for watch in watches])
 
+    def test_negative_revisions_before_and_after_the_first_compaction(self):
+        put = {"request_put": {"key": b64("a")}}
+        for _ in range(2):
+            now = revision(self.same("kv/txn", {"success": [put]}))
+            for fields in ({"revision": -1}, {"revision": -1, "serializable": True}, {"revision": -2}):
+                read = {"request_range": EVERYTHING | fields}
+                self.same("kv/range", EVERYTHING | fields)
+                for operations in ([read], [put, read], [{"request_txn": {"success": [read]}}]):
+                    for branch in ("success", "failure"):
+                        self.same("kv/txn", {branch: operations})
+            self.same("kv/compaction", {"revision": now, "physical": True})
+
     def test_short_leases_and_calls_without_state(self):
         for seconds in (-5, 0, 1, 3):
             self.same("lease/grant", {"ID": 10 + seconds, "TTL": seconds})

@@ -14,7 +14,10 @@ extension Call {
     }
 
     func transact(_ request: TxnRequest) throws -> CallPlan {
-        let operation = try request.checkedOperation(within: limits)
+        let operation: Tree.Operation
+        do { operation = try request.checkedOperation(within: limits) } catch is Tree.Transaction.UnresolvedRevision {
+            return .task { try await transact(resolvingRevisions(in: request)).run(self) }
+        }
         func isRange(_ entry: RequestOp) -> Bool { if case .requestRange? = entry.request { true } else { false } }
         guard request.success.allSatisfy(isRange), request.failure.allSatisfy(isRange) else {
             return try plan(.perform(operation)) { try $0.response(to: $1) }
@@ -22,9 +25,15 @@ extension Call {
         return .task { try await read(request, as: operation) }
     }
 
+    /// etcd refuses a range in a transaction if its revision is below the compacted revision, which is -1 before the first
+    /// compaction. Until then, revision -1 reads the current state. The tree refuses all negative revisions as compacted.
+    private func resolvingRevisions(in request: TxnRequest) async throws -> TxnRequest {
+        let reply = try await link.ask(.revision, mayBeStale: request.isSerializable).answer
+        return request.replacingRevision(-1, with: reply.compactedRevision > 0 ? -2 : 0)
+    }
+
     private func read(_ request: TxnRequest, as operation: Tree.Operation) async throws -> ByteBuffer {
-        let ranges = request.success + request.failure
-        let mayBeStale = !ranges.isEmpty && ranges.allSatisfy(\.requestRange.serializable)
+        let mayBeStale = request.isSerializable
         do {
             return try response(to: await link.ask(.perform(operation), mayBeStale: mayBeStale).answer)
         } catch let refusal as Tree.Refusal where refusal.reason == .tooLarge {
@@ -58,6 +67,26 @@ extension Call {
 }
 
 extension TxnRequest {
+    fileprivate var isSerializable: Bool {
+        let ranges = success + failure
+        return !ranges.isEmpty && ranges.allSatisfy(\.requestRange.serializable)
+    }
+
+    fileprivate func replacingRevision(_ old: Int64, with new: Int64) -> TxnRequest {
+        func replace(in operation: RequestOp) -> RequestOp {
+            var operation = operation
+            switch operation.request {
+            case .requestRange(let range)? where range.revision == old: operation.requestRange.revision = new
+            case .requestTxn(let nested)?: operation.requestTxn = nested.replacingRevision(old, with: new)
+            default: break
+            }
+            return operation
+        }
+        var request = self
+        (request.success, request.failure) = (success.map(replace), failure.map(replace))
+        return request
+    }
+
     /// The error has no type, because the optimizer of Swift 6.3 would crash in async callers.
     fileprivate func checkedOperation(within limits: RequestLimits) throws -> Tree.Operation {
         let operation = Tree.Operation.transaction(try Tree.Transaction(self, room: limits.operations))

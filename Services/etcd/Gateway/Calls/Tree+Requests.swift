@@ -89,6 +89,9 @@ extension Tree.Condition {
 }
 
 extension Tree.Transaction {
+    /// A range has revision -1, whose meaning depends on whether the store was compacted.
+    struct UnresolvedRevision: Error {}
+
     /// A range becomes two operations: its count, and its items.
     ///
     /// - Parameters:
@@ -101,6 +104,7 @@ extension Tree.Transaction {
             switch operation.request {
             case .requestRange(let range)?:
                 var read = try Tree.Read(range)
+                if read.revision == -1 { throw UnresolvedRevision() }
                 if skipsRanges { read.range.end = read.range.start }
                 return [.read(read.counting), .read(read)]
             case .requestPut(let put)?: return [.put(try Tree.Put(put))]
