@@ -27,7 +27,7 @@ package struct WebService: Service {
         addPages: (Router<BasicRequestContext>) -> Void
     ) throws {
         self.address = address
-        let router = Router()
+        let router = Router(options: .autoGenerateHeadEndpoints)
         // The gate applies only to routes that are added after it. Health checks have no password.
         router.get("/healthz") { _, _ in Response.text("ok\n") }
         if let isReady {
@@ -42,9 +42,10 @@ package struct WebService: Service {
         // The framework's messages below the level of warnings are only noise here.
         var quiet = logger
         quiet.logLevel = max(logger.logLevel, .warning)
+        let http = HTTPServerBuilder { HTTP1Server(responder: $0) }
         application = Application(
             router: router,
-            server: try security.map { try .tls(tlsConfiguration: $0.certificates.configuration) } ?? .http1(),
+            server: try security.map { try .tls(http, tlsConfiguration: $0.certificates.configuration) } ?? http,
             configuration: ApplicationConfiguration(
                 address: .hostname(address.host, port: Int(address.port)), serverName: name),
             services: security.map { [$0] } ?? [],
