@@ -5,6 +5,7 @@ import PackageDescription
 
 let nioCore = Target.Dependency.product(name: "NIOCore", package: "swift-nio")
 let nioPosix = Target.Dependency.product(name: "NIOPosix", package: "swift-nio")
+let nioHTTP1 = Target.Dependency.product(name: "NIOHTTP1", package: "swift-nio")
 let nioTLS = Target.Dependency.product(name: "NIOTLS", package: "swift-nio")
 let nioEmbedded = Target.Dependency.product(name: "NIOEmbedded", package: "swift-nio")
 let nioSSL = Target.Dependency.product(name: "NIOSSL", package: "swift-nio-ssl")
@@ -172,7 +173,7 @@ let services: [Target] = [
         "FlotillaServing", in: "Services/common/Serving",
         [
             "FlotillaText", "FlotillaSecurity", "FlotillaWire", arguments, logging, lifecycle, hummingbird,
-            hummingbirdCore, hummingbirdTLS, nioCore, signals,
+            hummingbirdCore, hummingbirdTLS, nioCore, nioHTTP1, signals,
         ]),
     // What the command lines share: output, exit codes, child processes.
     .target(name: "CSupervisor", path: "Services/common/Supervisor", cSettings: [.define("_GNU_SOURCE")]),
@@ -217,8 +218,7 @@ let services: [Target] = [
     part(
         "FlotillaEtcd", in: "Services/etcd/Gateway",
         [
-            "EtcdMessages", "Flotilla", "FlotillaAccess", "FlotillaDNS", "FlotillaSecurity", "FlotillaServing",
-            "FlotillaText",
+            "EtcdMessages", "Flotilla", "FlotillaAccess", "FlotillaSecurity", "FlotillaServing", "FlotillaText",
             "CFlotilla", protobuf, nioHPACK, hummingbird, hummingbirdCore, arguments, lifecycle, logging, nioCore,
             nioPosix, crypto, deque,
         ], settings: hot),
@@ -347,7 +347,7 @@ let testTargets: [Target] = [
         "FlotillaExporterTests",
         [
             "FlotillaExporter", "FlotillaSecurity", "FlotillaServing", "FlotillaWire", arguments, hummingbird,
-            lifecycle, logging, memoryLogging, nioCore, nioPosix, nioSSL, x509,
+            lifecycle, logging, memoryLogging, nioCore, nioEmbedded, nioHTTP1, nioPosix, nioSSL, x509,
         ]),
     tests(
         "FlotillaEtcdTests",

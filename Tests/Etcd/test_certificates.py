@@ -56,6 +56,7 @@ class CertificateTests(unittest.TestCase):
             (foreign, "'CN=foreign,O=test' is from an authority that is not in"), (fleet, "'CN=client/a' is from an"),
             (self.issue("late", self.ca, days=-1), "expired on"), (self.nobody, "has shown no certificate"),
             (self.issue("web", self.ca, "extendedKeyUsage=serverAuth"), "is not made for clientAuth"),
+            (self.issue("usage", self.ca, "keyUsage=keyEncipherment", key="rsa:2048"), "lacks digitalSignature"),
             (self.issue("below", self.issue("leaf", self.ca)), "'CN=below,O=test' is from an"),
         ]:
             self.expect_refusal(Client(url, certificate), gateway, reason)
@@ -118,6 +119,21 @@ class CertificateTests(unittest.TestCase):
             client.tls.maximum_version = ssl.TLSVersion.TLSv1_2
         self.assertTrue(clients[0].put("a"))
         self.expect_refusal(clients[1], gateway, "too old")
+
+    def test_a_client_without_a_common_curve_is_explained(self):
+        for version, reason in [(ssl.TLSVersion.TLSv1_3, "no supported curve"),
+                                (ssl.TLSVersion.TLSv1_2, "the curve of the gateway's key")]:
+            client = self.hosts.client()
+            client.tls.maximum_version = version
+            client.tls.set_ecdh_curve("secp384r1")
+            self.expect_refusal(client, self.hosts.hosts[0][1], reason)
+
+    def test_a_client_that_offers_both_protocols_gets_http_2(self):
+        files = self.hosts.certificate("a")
+        for flag, version in [("--http2", "2"), ("--http1.1", "1.1")]:
+            output = run("curl", flag, "--cacert", files / "ca.crt", "--cert", files / "tls.crt", "--key",
+                         files / "tls.key", "-w", "%{http_version}", f"{self.hosts.urls[0]}/livez")
+            self.assertEqual(output, f"ok\n{version}")
 
     def test_ports_without_client_certificates_give_no_token(self):
         for flags, certificate in [(self.shown, self.nobody), (["--plain-clients"], None)]:

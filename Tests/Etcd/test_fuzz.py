@@ -44,6 +44,11 @@ class Damage(random.Random):
     def number(self, match):
         return match[0] if self.random() < 0.9 else str(self.choice(NUMBERS) * self.choice([1, -1]))
 
+    def web_headers(self):
+        path = self.choice(["", "/", "/health?", "/readyz", *(f"/v3/{each}" for each in PATHS)])
+        path += "".join(self.choices("/?#%&=: a\0", k=self.choice([0, 0, 4])))
+        return {"content-type": "", ":method": self.choice(["GET", "HEAD", "POST", "POST", ""]), ":path": path}
+
     def timeout(self):
         return self.choice(["1n", "2m", "0S", "99999999H", "4294967295S", "-1S", "m", ""] + ["1S"] * 8)
 
@@ -76,7 +81,8 @@ class FuzzTests(unittest.TestCase):
             room = 4 << 20
             self.expect_answer(connection)
             for _ in range(40):
-                stream = connection.open(damage.choice(METHODS), {"grpc-timeout": damage.timeout()})
+                headers = {"grpc-timeout": damage.timeout()} | (damage.web_headers() if damage.random() < 0.2 else {})
+                stream = connection.open(damage.choice(METHODS), headers)
                 body = b"".join(framed(damage.spoil(damage.message())) for _ in range(damage.choice([0, 1, 1, 1, 3])))
                 body = (damage.spoil(body) if damage.random() < 0.2 else body)[:room]
                 room -= len(body)

@@ -1,3 +1,4 @@
+import Flotilla
 import NIOCore
 import NIOHPACK
 import Testing
@@ -95,6 +96,28 @@ struct HTTP2Tests {
         #expect(total() == 100_005 && received == Encoded(buffer: ByteBuffer(grpcMessages: [message])))
         #expect(streams.open.isEmpty)
         #expect(throws: HTTP2Error.self) { for _ in 0..<2 { try streams.widen(0, by: HTTP2Limits.highest) } }
+    }
+
+    @Test(arguments: [false, true])
+    func `only a watch whose own window stays closed is frozen`(isSocketFull: Bool) throws {
+        var streams = GRPCStreams()
+        try streams.setStreamWindow(to: 10)
+        let head = try CallHead(
+            .at(grpcPath: "/etcdserverpb.Watch/Watch"), timeout: nil, needsLeader: false, authority: "")
+        let (frozen, slow, idle): (StreamID, StreamID, StreamID) = (1, 3, 5)
+        for (id, length) in [(frozen, 100), (slow, 100), (idle, 5)] {
+            let stream = GRPCStream(id, head, memory: try Reservation(of: meter))
+            streams.add(stream)
+            stream.add([Encoded(repeating: 0, count: length)], sent: Signal())
+            streams.send(stream)
+        }
+        try answer(7, with: Encoded(repeating: 0, count: 100), in: &streams)
+        streams.isSocketFull = isSocketFull
+        for _ in 0..<GRPCStreams.frozenSeconds {
+            #expect(streams.checkForFrozenStreams().isEmpty)
+            try streams.widen(slow, by: 1)
+        }
+        #expect(streams.checkForFrozenStreams().map(\.id) == (isSocketFull ? [] : [frozen]))
     }
 
     @Test func `behind a full socket a short answer passes a long one, and a cancelled one is not sent`() throws {

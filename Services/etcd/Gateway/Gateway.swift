@@ -1,6 +1,5 @@
 import Flotilla
 import FlotillaAccess
-import FlotillaDNS
 import FlotillaSecurity
 import FlotillaServing
 import Logging
@@ -80,9 +79,8 @@ final class Gateway: Service {
                     try socket.pipeline.syncOperations.addHandler(AcceptBackoffHandler())
                 }
             }
-            .childChannelOption(.socketOption(.so_keepalive), value: 1)
             .childChannelInitializer { channel in
-                channel.noticeVanishedHost()
+                channel.enableKeepAlive()
                 return channel.eventLoop.makeCompletedFuture { try self.accept(channel, on: port) }
             }
         do {
@@ -95,7 +93,7 @@ final class Gateway: Service {
         connections.withLock { $0[id] = connection }
         channel.closeFuture.whenComplete { _ in self.connections.withLock { $0[id] = nil } }
         let boundary = try security?.tls.secure(channel, within: .seconds(10))
-        boundary?.opened.whenFailure(connection.close(after:))
+        boundary?.opened.whenFailure { connection.close(after: TLSFailure(unmetRequirementIn: $0) ?? $0) }
         let handler = ProtocolSwitch(on: connection) { [self] isHTTP2 in
             let caller = try admit(channel, named: boundary?.name, on: port)
             guard isHTTP2 else { return JSONResponder.add(to: connection, for: caller, logger: logger) }
@@ -124,7 +122,9 @@ final class Gateway: Service {
                 .resourceExhausted,
                 "the store \(cluster) has reached its limit of \(Self.connectionsPerStore) connections")
         }
-        return EtcdClient(of: tenant, identity: identity)
+        return EtcdClient(of: tenant, identity: identity) {
+            channel.pipeline.fireUserInboundEventTriggered(Backlog.PauseEvent())
+        }
     }
 
     private func cluster(of name: CertifiedName?) throws -> ClusterName {

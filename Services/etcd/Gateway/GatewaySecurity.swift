@@ -14,8 +14,8 @@ final class GatewaySecurity: Service {
         case own(WatchedFiles<PortCredentials.Files, PortCredentials>)
     }
 
-    /// Clients of gRPC offer only HTTP/2. Those that offer both want JSON or a page.
-    private static let protocols = ["http/1.1", "h2"]
+    /// A proxy that offers both protocols forwards all requests in the chosen protocol, and gRPC needs HTTP/2.
+    private static let protocols = ["h2", "http/1.1"]
 
     private let source: Source
     private let oldestVersion: PortTLS.Version

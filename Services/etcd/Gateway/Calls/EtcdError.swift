@@ -41,6 +41,7 @@ struct EtcdError: Error, Equatable {
     static let canceled = Self(.canceled, "context canceled")
     static let deadlineExceeded = Self(.deadlineExceeded, "context deadline exceeded")
     static let noRequest = Self(.invalidArgument, "the call has no request")
+    static let frozen = Self(.unavailable, "the stream was not read, and blocked other watches on its connection")
     static let sessionExpired = Self(.unknown, "mutex: session is expired")
     static let notElected = Self(.unknown, "election: not leader")
     static let nobodyElected = Self(.unknown, "election: no leader")

@@ -26,6 +26,11 @@ struct RequestLimits: Sendable {
         EtcdError(.invalidArgument, "the request has more than \(depth) levels of nesting")
     }
 
+    func check(jsonByteCount: Int) throws {
+        guard jsonByteCount > jsonBytes else { return }
+        throw EtcdError(.resourceExhausted, "the body has more than \(jsonBytes) bytes")
+    }
+
     /// - Parameter byteCount: the length of a request as protobuf.
     func check(byteCount: Int) throws {
         guard byteCount > bytes else { return }

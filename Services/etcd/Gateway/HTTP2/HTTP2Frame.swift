@@ -57,6 +57,7 @@ struct HTTP2Error: Error, Equatable, CustomStringConvertible {
     enum Code: UInt32 {
         case noError = 0
         case protocolError = 1
+        case internalError = 2
         case flowControl = 3
         case streamClosed = 5
         case frameSize = 6

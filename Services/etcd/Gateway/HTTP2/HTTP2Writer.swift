@@ -64,6 +64,9 @@ struct HTTP2Writer {
         }
     }
 
+    /// Ends a stream that has no trailers.
+    mutating func endData(on id: StreamID) { begin(.data, .endStream, on: id, length: 0) }
+
     mutating func reset(_ id: StreamID, _ code: HTTP2Error.Code) {
         begin(.reset, on: id, length: 4)
         tail.writeInteger(code.rawValue)

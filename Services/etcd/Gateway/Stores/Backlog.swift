@@ -4,6 +4,9 @@ import Synchronization
 /// The unsent answers of the streams of one connection. Above a limit its watches pause, so that a client that does not
 /// read leaves the store's buffer to the others.
 final class Backlog: Sendable {
+    /// Tells the handlers of a connection that a watch has paused.
+    struct PauseEvent {}
+
     private struct State {
         var bytes = 0
         var waiting: [Int: Signal] = [:]
@@ -11,9 +14,10 @@ final class Backlog: Sendable {
     }
 
     private let limit: Int
+    private let onPause: @Sendable () -> Void
     private let state = Mutex(State())
 
-    init(limit: Int) { self.limit = limit }
+    init(limit: Int, onPause: @escaping @Sendable () -> Void) { (self.limit, self.onPause) = (limit, onPause) }
 
     /// - Parameter bytes: negative for what was sent.
     func add(_ bytes: Int) {
@@ -25,10 +29,12 @@ final class Backlog: Sendable {
     }
 
     var hasRoom: Bool { state.withLock { $0.bytes <= limit } }
+    var hasPausedWatches: Bool { state.withLock { !$0.waiting.isEmpty } }
 
     func waitForRoom() async throws {
         while let (number, signal) = join() {
             defer { state.withLock { $0.waiting[number] = nil } }
+            onPause()
             guard await signal.wait() else { throw CancellationError() }
         }
     }

@@ -9,9 +9,13 @@ final class EtcdClient: Sendable {
     /// `nil` without a certificate that names the client.
     private let identity: (name: CertifiedName, security: GatewaySecurity)?
 
-    init(of tenant: Tenant, identity: (name: CertifiedName, security: GatewaySecurity)?) {
+    /// - Parameter onPause: called when the backlog pauses a watch.
+    init(
+        of tenant: Tenant, identity: (name: CertifiedName, security: GatewaySecurity)?,
+        onPause: @escaping @Sendable () -> Void
+    ) {
         (self.tenant, self.identity) = (tenant, identity)
-        backlog = Backlog(limit: tenant.meter.bufferLimit / 16)
+        backlog = Backlog(limit: tenant.meter.bufferLimit / 16, onPause: onPause)
     }
 
     func require(_ right: Right) throws {

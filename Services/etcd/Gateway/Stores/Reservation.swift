@@ -10,9 +10,9 @@ final class Reservation: Sendable {
     private let bytes = Atomic(0)
 
     /// - Throws: `tooManyRequests` if there is no room for a call.
-    init(of meter: StoreMeter) throws {
+    init(of meter: StoreMeter, bytes: Int = callBytes) throws {
         self.meter = meter
-        try add(Self.callBytes)
+        try add(bytes)
     }
 
     deinit { remove(bytes.load(ordering: .relaxed)) }

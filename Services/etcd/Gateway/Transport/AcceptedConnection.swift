@@ -8,12 +8,14 @@ import Synchronization
 /// The connection of a client. When it has ended, the first reason that was given is logged.
 final class AcceptedConnection: Sendable {
     let channel: any Channel
+    /// The client's address, for the log.
+    let origin: String
     private let reason = Mutex<(text: String, level: Logger.Level)?>(nil)
     private let isStopping = Atomic(false)
 
     init(_ channel: any Channel, log: ClosingLog) {
         self.channel = channel
-        let origin = channel.remoteAddress.map { "\($0.ipAddress ?? "?") port \($0.port ?? 0)" } ?? "an unknown address"
+        origin = channel.remoteAddress.map { "\($0.ipAddress ?? "?") port \($0.port ?? 0)" } ?? "an unknown address"
         channel.closeFuture.whenComplete { [self] _ in
             let usual = isStopping.load(ordering: .relaxed) ? "the gateway stops" : "the client has closed it"
             let (text, level) = reason.withLock { $0 } ?? (usual, .debug)

@@ -1,8 +1,9 @@
 import Flotilla
+import Logging
 import NIOCore
 import NIOHPACK
 
-/// Serves gRPC on one HTTP/2 connection.
+/// Serves gRPC, JSON calls and pages on one HTTP/2 connection.
 final class GRPCConnection: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
@@ -27,6 +28,8 @@ final class GRPCConnection: ChannelInboundHandler {
     private var lastFlush = NIODeadline.distantPast
     /// One timer serves the deadlines of all calls.
     private var timer: (time: NIODeadline, task: Scheduled<Void>)?
+    /// Set only while the backlog pauses watches.
+    private var frozenCheck: Scheduled<Void>?
 
     init(_ connection: AcceptedConnection, for caller: EtcdClient) {
         (self.connection, self.caller, loop) = (connection, caller, connection.channel.eventLoop)
@@ -38,6 +41,7 @@ final class GRPCConnection: ChannelInboundHandler {
     func handlerRemoved(context: ChannelHandlerContext) {
         self.context = nil
         timer.take()?.task.cancel()
+        frozenCheck.take()?.cancel()
         for id in Array(streams.open.keys) { forget(id) }
         streams = GRPCStreams()
     }
@@ -50,6 +54,7 @@ final class GRPCConnection: ChannelInboundHandler {
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if event is Backlog.PauseEvent { return planFrozenCheck() }
         guard event is ChannelShouldQuiesceEvent else { return }
         stop.begin(&streams.writer)
         planFlush()
@@ -84,7 +89,7 @@ final class GRPCConnection: ChannelInboundHandler {
         switch frame {
         case .headers(let id, let headers, let isLast):
             // After the last GOAWAY, the client knows that new calls are not served.
-            if id > lastStream, stop.takesCalls { open(id, GRPCRequestFields(headers)) }
+            if id > lastStream, stop.takesCalls { open(id, headers) }
             if isLast { receive(ByteBuffer(), counted: 0, isLast: true, id) }
         case .data(let id, let bytes, let counted, let isLast):
             refill(0, used: &bytesSinceWindowUpdate, adding: counted)
@@ -114,27 +119,30 @@ final class GRPCConnection: ChannelInboundHandler {
 
     // MARK: Requests
 
-    private func open(_ id: StreamID, _ fields: GRPCRequestFields) {
+    private func open(_ id: StreamID, _ headers: HPACKHeaders) {
         lastStream = id
         guard streams.open.count < HTTP2Limits.streams else { return streams.writer.reset(id, .refusedStream) }
+        let fields = GRPCRequestFields(headers)
+        guard fields.isGRPC else { return openWebRequest(id, headers) }
         if let status = fields.refusingStatus {
             return streams.writer.headers(ByteBuffer(headers: [":status": status]), on: id, isLast: true)
         }
         do {
-            let stream = GRPCStream(id, try fields.head(), memory: try Reservation(of: caller.tenant.meter))
+            let head = try fields.head()
+            let stream = GRPCStream(id, head, memory: try Reservation(of: caller.tenant.meter))
             streams.add(stream)
-            checkDeadlines(at: stream.head.deadline)
-            if let requests = stream.requests { serve(requests, of: stream) }
+            checkDeadlines(at: head.deadline)
+            if let requests = stream.requests { serve(requests, of: head, on: stream) }
         } catch {
             caller.tenant.meter.noteEnd(of: nil, with: EtcdError(error))
             streams.writer.headers(.grpcTrailers(for: EtcdError(error), withHead: true), on: id, isLast: true)
         }
     }
 
-    private func serve(_ requests: RequestStream, of stream: GRPCStream) {
+    private func serve(_ requests: RequestStream, of head: CallHead, on stream: GRPCStream) {
         let (connection, sent) = (NIOLoopBound(self, eventLoop: loop), Signal())
         let task = Task(executorPreference: executor) {
-            [caller, id = stream.id, head = stream.head, memory = stream.memory] in
+            [caller, id = stream.id, memory = stream.memory] in
             var failure: EtcdError?
             do {
                 try await caller.serve(requests, of: head, memory: memory) { answers in
@@ -151,22 +159,80 @@ final class GRPCConnection: ChannelInboundHandler {
     /// Frames may cross the end of their stream, so those of an unknown one are no error.
     private func receive(_ bytes: ByteBuffer, counted: Int, isLast: Bool, _ id: StreamID) {
         guard let stream = streams.open[id] else { return }
-        guard !exchange(&stream.isReceived, with: isLast) else {
-            streams.writer.reset(id, .streamClosed)
-            return forget(id)
-        }
+        guard !exchange(&stream.isReceived, with: isLast) else { return reset(id, .streamClosed) }
         if !isLast { refill(id, used: &stream.bytesSinceWindowUpdate, adding: counted) }
         guard !stream.isAnswered else { return }
+        guard let head = stream.head else { return receiveWebBody(bytes, isLast: isLast, on: stream) }
         do {
             try stream.receive(bytes, within: caller.tenant.settings.limits)
             guard isLast, let request = try stream.receiveEnd() else { return }
             let connection = NIOLoopBound(self, eventLoop: loop)
-            stream.running = try caller.start(request, of: stream.head, memory: stream.memory, on: executor) { result in
+            stream.running = try caller.start(request, of: head, memory: stream.memory, on: executor) { result in
                 // If certificates choose the stores, a store's client may be on another event loop.
                 guard !connection.eventLoop.inEventLoop else { return connection.value.finish(id, with: result) }
                 connection.eventLoop.execute { connection.value.finish(id, with: result) }
             }
         } catch { abort(id, with: EtcdError(error)) }
+    }
+
+    // MARK: JSON calls and pages
+
+    private func openWebRequest(_ id: StreamID, _ headers: HPACKHeaders) {
+        do {
+            let request = try WebRequest(headers, meter: caller.tenant.meter, openStreams: streams.open.count)
+            streams.add(GRPCStream(id, request))
+            guard request.expectsContinue else { return }
+            streams.writer.headers(ByteBuffer(headers: [":status": "100"]), on: id, isLast: false)
+        } catch {
+            let error = EtcdError(error)
+            caller.tenant.meter.noteEnd(of: nil, with: error)
+            streams.writer.headers(ByteBuffer(headers: [":status": "\(error.code.httpStatus)"]), on: id, isLast: true)
+        }
+    }
+
+    private func receiveWebBody(_ bytes: ByteBuffer, isLast: Bool, on stream: GRPCStream) {
+        stream.web?.receive(bytes, within: caller.tenant.settings.limits)
+        guard isLast, let request = stream.web else { return }
+        let (connection, id) = (NIOLoopBound(self, eventLoop: loop), stream.id)
+        let task = request.respond(with: JSONResponder(caller: caller)) { part in
+            connection.eventLoop.execute { connection.value.send(part, on: id) }
+        }
+        stream.running = .task(task)
+    }
+
+    private func send(_ part: WebRequest.ResponsePart, on id: StreamID) {
+        switch part {
+        case .head(let block, let isStreaming): streams.open[id]?.beginWebResponse(block, isStreaming: isStreaming)
+        case .body(let bytes, let sent): answer(id) { $0.add(body: bytes, sent: sent) }
+        case .end: answer(id) { $0.endWebResponse() }
+        case .failure: reset(id, .internalError)
+        }
+    }
+
+    // MARK: Frozen streams
+
+    private func planFrozenCheck() {
+        guard frozenCheck == nil else { return }
+        frozenCheck = loop.assumeIsolated().scheduleTask(in: .seconds(1)) { [self] in
+            frozenCheck = nil
+            guard caller.backlog.hasPausedWatches else { return }
+            endFrozenStreams()
+            planFrozenCheck()
+        }
+    }
+
+    /// Behind a proxy, the streams of a connection belong to different clients.
+    private func endFrozenStreams() {
+        let frozen = streams.checkForFrozenStreams()
+        guard !frozen.isEmpty else { return }
+        caller.tenant.logger.warning(
+            "ending streams that were not read for \(GRPCStreams.frozenSeconds) seconds and block other watches",
+            metadata: ["streams": "\(frozen.count)", "client": "\(connection.origin)"])
+        for stream in frozen {
+            stream.discardUnsent()
+            // A JSON stream has its errors in the body, which the closed window blocks.
+            if stream.web == nil { abort(stream.id, with: .frozen) } else { reset(stream.id, .internalError) }
+        }
     }
 
     // MARK: Ends of calls
@@ -182,10 +248,11 @@ final class GRPCConnection: ChannelInboundHandler {
         let now = loop.now
         var next = NIODeadline.distantFuture
         for (id, stream) in streams.open where !stream.isAnswered {
-            if stream.head.deadline <= now {
+            guard let deadline = stream.head?.deadline else { continue }
+            if deadline <= now {
                 abort(id, with: .deadlineExceeded)
             } else {
-                next = min(next, stream.head.deadline)
+                next = min(next, deadline)
             }
         }
         // Each check looks at all streams.
@@ -209,10 +276,18 @@ final class GRPCConnection: ChannelInboundHandler {
         stream.end(with: error)
     }
 
+    private func reset(_ id: StreamID, _ code: HTTP2Error.Code) {
+        guard streams.open[id] != nil else { return }
+        streams.writer.reset(id, code)
+        forget(id)
+        planFlush()
+    }
+
     private func forget(_ id: StreamID) {
         guard let stream = streams.remove(id), !stream.isAnswered else { return }
         stream.running?.cancel()
-        caller.tenant.meter.noteEnd(of: stream.head, with: .canceled)
+        // `JSONResponder` counts web requests.
+        if let head = stream.head { caller.tenant.meter.noteEnd(of: head, with: .canceled) }
     }
 
     // MARK: Sending

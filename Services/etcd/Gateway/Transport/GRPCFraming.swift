@@ -58,7 +58,7 @@ struct GRPCRequestFields {
     private var authority = ""
     private var timeout: String?
     private var isPost = false
-    private var isGRPC = false
+    private(set) var isGRPC = false
     private var isOfWebPage = false
     private var needsLeader = false
 
@@ -80,8 +80,8 @@ struct GRPCRequestFields {
         }
     }
 
-    /// The HTTP status for a request that is no call.
-    var refusingStatus: String? { !isGRPC ? "415" : isOfWebPage ? "403" : isPost ? nil : "405" }
+    /// The HTTP status that refuses a gRPC request.
+    var refusingStatus: String? { isOfWebPage ? "403" : isPost ? nil : "405" }
 
     func head() throws -> CallHead {
         try CallHead(Method.at(grpcPath: path), timeout: timeout, needsLeader: needsLeader, authority: authority)

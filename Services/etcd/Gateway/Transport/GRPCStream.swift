@@ -1,10 +1,13 @@
 import Flotilla
 import NIOCore
 
-/// One call on an HTTP/2 connection, until all of its answer is sent.
+/// One gRPC call or web request on an HTTP/2 connection, until all of its answer is sent.
 final class GRPCStream {
     let id: StreamID
-    let head: CallHead
+    /// Set for a gRPC call.
+    let head: CallHead?
+    /// Set for any other request.
+    let web: WebRequest?
     let memory: Reservation
     /// Set for a streaming call.
     let requests: RequestStream?
@@ -15,19 +18,27 @@ final class GRPCStream {
     /// What the client has added to the stream's window, less what was sent.
     var credit = 0
     var isQueued = false
+    /// How many checks have found the stream's window closed since the client last widened the window.
+    var stalledChecks = 0
     private(set) var isAnswered = false
     private var request: Encoded?
     private var partial: ByteBuffer?
+    private var webHead: (block: ByteBuffer, isStreaming: Bool)?
     private var hasSentHeaders = false
     private var unsent: ByteBuffer?
     /// How much of the prefix must still be sent before `unsent`.
     private var prefixBytes = 0
     private var sent: Signal?
+    /// Set when the answer is complete. A web response has empty trailers, which are not sent.
     private var trailers: ByteBuffer?
 
     init(_ id: StreamID, _ head: CallHead, memory: Reservation) {
-        (self.id, self.head, self.memory) = (id, head, memory)
+        (self.id, self.head, self.memory, web) = (id, head, memory, nil)
         requests = head.method.isStream ? RequestStream(memory: memory) : nil
+    }
+
+    init(_ id: StreamID, _ web: WebRequest) {
+        (self.id, self.web, memory, head, requests) = (id, web, web.memory, nil, nil)
     }
 
     // MARK: Requests
@@ -44,7 +55,7 @@ final class GRPCStream {
                 memory.remove(ByteBuffer.grpcPrefixBytes + message.count)
                 try requests.append(message)
             } else if exchange(&request, with: message) != nil {
-                throw EtcdError(.invalidArgument, "\(head.method.name) takes only one request")
+                throw EtcdError(.invalidArgument, "\(head?.method.name ?? "the call") takes only one request")
             }
         }
         guard rest.readableBytes > 0 else { return }
@@ -63,12 +74,24 @@ final class GRPCStream {
     // MARK: Answers
 
     var hasUnsent: Bool { unsent != nil || trailers != nil }
+    /// Whether the stream has unsent answers that count towards the connection's backlog.
+    var holdsBacklog: Bool { unsent != nil && !isAnswered && (requests != nil || webHead?.isStreaming == true) }
 
     /// Takes the only answer of a call.
     func add(_ message: ByteBuffer) { (unsent, prefixBytes) = (message, ByteBuffer.grpcPrefixBytes) }
 
     /// Takes answers of a streaming call. The next may follow when the signal is raised.
     func add(_ messages: [Encoded], sent: Signal) { (unsent, self.sent) = (ByteBuffer(grpcMessages: messages), sent) }
+
+    func beginWebResponse(_ block: ByteBuffer, isStreaming: Bool) { webHead = (block, isStreaming) }
+
+    /// Takes a part of a web response's body. The next part may follow when the signal is raised.
+    func add(body: ByteBuffer, sent: Signal) { (unsent, self.sent) = (body, sent) }
+
+    func endWebResponse() { (isAnswered, running, trailers) = (true, nil, ByteBuffer()) }
+
+    /// Lets the stream end although its window is closed. The client may receive an incomplete last message.
+    func discardUnsent() { (unsent, sent) = (nil, nil) }
 
     func end(with error: EtcdError?) {
         (isAnswered, running) = (true, nil)
@@ -78,7 +101,7 @@ final class GRPCStream {
     /// - Returns: the bytes that count towards the windows.
     func writeMessages(atMost room: Int, to writer: inout HTTP2Writer) -> Int {
         guard var rest = unsent.take() else { return 0 }
-        if !exchange(&hasSentHeaders, with: true) { writer.headers(.grpcHead, on: id, isLast: false) }
+        if !exchange(&hasSentHeaders, with: true) { writer.headers(webHead?.block ?? .grpcHead, on: id, isLast: false) }
         let total = min(room, prefixBytes + rest.readableBytes)
         var left = total
         while left > 0 {
@@ -111,7 +134,11 @@ final class GRPCStream {
     /// - Returns: whether the stream has ended.
     func writeEnd(to writer: inout HTTP2Writer) -> Bool {
         guard unsent == nil, let block = trailers.take() else { return false }
-        writer.headers(block, on: id, isLast: true)
+        if web != nil, hasSentHeaders {
+            writer.endData(on: id)
+        } else {
+            writer.headers(webHead?.block ?? block, on: id, isLast: true)
+        }
         return true
     }
 }

@@ -6,6 +6,8 @@ import NIOCore
 struct GRPCStreams {
     /// The most that is written between two flushes, and in one turn of a stream.
     private static let batchBytes = 256 << 10
+    /// A stream is frozen if its window has stayed closed for this time.
+    static let frozenSeconds = 5
 
     var writer = HTTP2Writer()
     var isSocketFull = false
@@ -63,6 +65,7 @@ struct GRPCStreams {
             try Self.check(connectionWindow)
         } else if let stream = open[id] {
             stream.credit += bytes
+            stream.stalledChecks = 0
             try Self.check(streamWindow + stream.credit)
             send(stream)
         }
@@ -71,6 +74,16 @@ struct GRPCStreams {
     mutating func setStreamWindow(to bytes: Int) throws {
         guard bytes > exchange(&streamWindow, with: bytes) else { return }
         for id in Array(open.keys) { try widen(id, by: 0) }
+    }
+
+    /// Returns the streaming calls whose clients have stopped reading. Call it at most once per second.
+    ///
+    /// A stream that waits for the socket or for the connection's window is not frozen, because ending the stream would
+    /// not help the other streams.
+    func checkForFrozenStreams() -> [GRPCStream] {
+        let stalled = open.values.filter { $0.holdsBacklog && streamWindow + $0.credit <= 0 }
+        for stream in stalled { stream.stalledChecks = isSocketFull ? 0 : stream.stalledChecks + 1 }
+        return stalled.filter { $0.stalledChecks > Self.frozenSeconds }
     }
 
     private static func check(_ window: Int) throws {

@@ -9,25 +9,19 @@ import NIOCore
 import NIOHTTP1
 import SwiftProtobuf
 
-/// Serves HTTP/1.1 on one connection: the calls as JSON, and the pages that etcd has.
+/// Serves JSON calls and etcd's pages to one connection, in any version of HTTP.
 struct JSONResponder: Sendable {
     private static let json = "application/json"
-    private let caller: EtcdClient
+    let caller: EtcdClient
 
+    /// Serves a connection that uses HTTP/1.
     static func add(to accepted: AcceptedConnection, for caller: EtcdClient, logger: Logger) {
         let (responder, channel) = (Self(caller: caller), accepted.channel)
-        let server = HTTP1Channel(
-            responder: { request, writer, _ in
-                if request.headers[.expect]?.lowercased() == "100-continue" {
-                    try await writer.writeInformationalHead(HTTPResponse(status: .continue))
-                }
-                var parts = request.body.makeAsyncIterator()
-                let response = await responder.respond(to: request, &parts)
-                try await writer.write(
-                    response: response.head, body: request.method == .head ? ResponseBody() : response.body)
-                // Many clients read a refusal only when they have sent their whole body.
-                while try await parts.next() != nil {}
-            }, configuration: HTTP1Channel.Configuration(additionalChannelHandlers: [HTTPConnectionEnd(for: accepted)]))
+        let server = HTTP1Server(onError: accepted.note) { request, writer, _ in
+            if request.head.expectsContinue { try await writer.writeInformationalHead(HTTPResponse(status: .continue)) }
+            let response = await responder.respond(to: request)
+            try await writer.write(response: response.head, body: response.body)
+        }
         server.setup(channel: channel, logger: logger).whenComplete { result in
             let connection: HTTP1Channel.Value
             do { connection = try result.get() } catch { return accepted.close(after: error) }
@@ -37,7 +31,7 @@ struct JSONResponder: Sendable {
         }
     }
 
-    private func respond(to request: Request, _ parts: inout RequestBody.AsyncIterator) async -> Response {
+    func respond(to request: Request) async -> Response {
         var head: CallHead?
         do {
             guard request.headers[.origin] == nil else {
@@ -50,13 +44,18 @@ struct JSONResponder: Sendable {
             guard request.method == .post else { return .text("Method Not Allowed\n", status: .methodNotAllowed) }
             let read = try CallHead(method, request)
             head = read
-            return try await call(read, &parts)
+            return try await call(read, request.body)
         } catch {
             // The parser's errors about a body are the client's fault, and end its connection.
             let error = Task.isCancelled || error is HTTPParserError || error is IOError ? .canceled : EtcdError(error)
-            caller.tenant.meter.noteEnd(of: head, with: error)
-            return .text(error.json, type: Self.json, status: error.status)
+            return fail(head, with: error)
         }
+    }
+
+    /// Counts a failed request, and returns its response.
+    func fail(_ head: CallHead? = nil, with error: EtcdError) -> Response {
+        caller.tenant.meter.noteEnd(of: head, with: error)
+        return .text(error.json, type: Self.json, status: error.status)
     }
 
     private func page(_ request: Request) async throws -> Response? {
@@ -72,15 +71,13 @@ struct JSONResponder: Sendable {
         }
     }
 
-    private func call(_ head: CallHead, _ parts: inout RequestBody.AsyncIterator) async throws -> Response {
+    private func call(_ head: CallHead, _ parts: RequestBody) async throws -> Response {
         let (method, limits) = (head.method, caller.tenant.settings.limits)
         try caller.require(method.right)
         let memory = try Reservation(of: caller.tenant.meter)
         var body: [UInt8] = []
-        while let part = try await parts.next() {
-            guard body.count + part.readableBytes <= limits.jsonBytes else {
-                throw EtcdError(.resourceExhausted, "the body has more than \(limits.jsonBytes) bytes")
-            }
+        for try await part in parts {
+            try limits.check(jsonByteCount: body.count + part.readableBytes)
             try memory.add(part.readableBytes)
             body += part.readableBytesView
         }
@@ -165,6 +162,10 @@ extension CallHead {
             return .deadlineExceeded
         }
     }
+}
+
+extension HTTPRequest {
+    var expectsContinue: Bool { headerFields[.expect]?.lowercased() == "100-continue" }
 }
 
 extension Response {
