@@ -20,10 +20,12 @@ class StoreTests(unittest.TestCase):
                 for _ in range(40):
                     stalled.call("Watch/Watch", {1: encode({1: b"key"})})
                     next(stalled.messages)
+                self.assertEqual(first.metric("flotilla_etcd_watches"), 40)
                 first.put("key", "x" * 1_000_000)
                 until("the watches have events", lambda: first.metric("flotilla_etcd_buffer_bytes") > 2_000_000)
                 first.put("key", "x" * 1_000_000)
-                self.assertEqual(first.metric("flotilla_etcd_watches"), 40)
+                # Frozen streams end with code 14 after some seconds. No watch may end for another reason.
+                self.assertEqual([code for code in range(1, 17) if code != 14 and first.calls(code)], [])
                 for _ in range(40):
                     stalled.call("KV/Range", {1: b"key"})
                 until("calls are refused", lambda: first.metric('flotilla_etcd_calls_total{cluster="etcd",code="8"}'))
