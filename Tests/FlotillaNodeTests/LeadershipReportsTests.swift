@@ -21,7 +21,7 @@ import Testing
         #expect(logged == [[], [], warning, [], warning])
         reports.note(leader: try ServerID("kv@n2"), term: Term(7), at: at(64))
         let end = lines(64)
-        #expect(end == ["info kv@n2 is the leader in term 7", "notice cluster kv: a leader is available again"])
+        #expect(end == ["info kv@n2 became the leader in term 7", "notice cluster kv: a leader is available again"])
         #expect(!reports.isDue(at: at(1_000)))
     }
 

@@ -52,7 +52,9 @@ struct LeadershipReports {
 
     private var leaderLines: [Line] {
         guard leaders.count > Self.singleLinesMax else {
-            return leaders.sorted { $0.key < $1.key }.map { (.info, "\($1.leader) is the leader in term \($1.term)") }
+            return leaders.sorted { $0.key < $1.key }.map {
+                (.info, "\($1.leader) became the leader in term \($1.term)")
+            }
         }
         let nodes = Dictionary(leaders.values.map { ($0.leader.node, 1) }, uniquingKeysWith: +)
         let counts = nodes.sorted { $0.key < $1.key }.map { "\($1) on \($0)" }

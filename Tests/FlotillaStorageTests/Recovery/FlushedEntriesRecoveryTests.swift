@@ -62,6 +62,8 @@ import Testing
     @Test(arguments: [0, Int.max])
     func `a snapshot without live entries replaces the log`(budget: Int) async throws {
         #expect(try await recover(budget: budget, flushed: nil, live: []).table.firstIndex == 11)
+        let outdated = try await recover(budget: budget, flushed: (9, 1), live: [])
+        #expect(outdated.table.firstIndex == 11 && outdated.files?.segments.lookUp(5) == nil)
     }
 
     @Test func `a log beyond the budget is loaded from its first live entry`() async throws {

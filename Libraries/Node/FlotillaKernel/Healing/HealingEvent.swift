@@ -23,7 +23,7 @@ package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
         case .leaderBalanced(let name, let node): "handing \(name) over to \(node), to spread the leaders"
         case .leaderUnwilling(let name, let node): "handing \(name) over to \(node), which is more willing to lead"
         case .memberStarved(let member):
-            "\(member) lacks the memory or disk space to catch up, and will be replaced with a copy of the current data"
+            "\(member) lacks the memory or disk space to catch up, so its leader replaces it as soon as that is safe"
         case .fleetAdopted(let fleet): "this node belongs to fleet \(fleet)"
         case .fleetClaimed(let node):
             "node \(node.name) at \(node.address) has connected to this empty node, which therefore joins its fleet"

@@ -8,7 +8,8 @@ import FlotillaWire
 extension Kernel {
     // MARK: On the member's node
 
-    private var isOutOfDiskSpace: Bool { walStatus.diskFull || isDataDiskFull }
+    /// The write-ahead log may have a separate disk, on which a replacement frees nothing.
+    private var isOutOfDiskSpace: Bool { isDataDiskFull || walStatus.diskFull && room.capacity.isDiskTight }
 
     func lacksDiskSpace(_ server: HostedServer) -> Bool {
         isOutOfDiskSpace && (server.heldBack != nil || server.storage.receivesFrom != nil)
@@ -32,8 +33,12 @@ extension Kernel {
 
     /// Returns `nil` if replacing the server would free nothing worthwhile, or if the free disk space is unknown.
     private func starvationReport(of server: HostedServer) -> StarvationReport? {
-        let lacksMemory = room.halted.contains(server.slot)
-        guard lacksMemory || room.capacity.room.disk != nil && server.storedBytes > server.storagePolicy.idleSlackBytes
+        // A halted server that fits only waits for its turn to restart.
+        let lacksMemory = room.halted.bytes(neededBy: server.slot).map { $0 > memoryForHaltedServers } ?? false
+        guard
+            lacksMemory
+                || lacksDiskSpace(server) && room.capacity.room.disk != nil
+                    && server.storedBytes > server.storagePolicy.idleSlackBytes
         else { return nil }
         return StarvationReport(
             member: server.stray, applied: min(server.applied, server.core.durableIndex),
@@ -53,11 +58,14 @@ extension Kernel {
         let leader = StarvedMembers.Leader(
             size: size(of: server), applied: server.applied,
             snapshot: min(server.storage.floor?.index ?? .zero, server.storage.tailLimit))
+        let wasLogged = server.tenure?.starved.isFreeingSpace(on: member.nodeID, at: now) == true
         switch server.tenure?.starved.step(for: report, from: member.nodeID, leader: leader, at: now) {
         case .wait, nil: break
         case .takeSnapshot: if !server.storage.isWritingSnapshot { reclaim(of: server, through: server.applied) }
         case .replace:
-            if scheduleReplacement(of: member.uid, in: server) { output.healing.append(.memberStarved(member.id)) }
+            // While an archiver holds the whole log, a new member would receive that log instead of the snapshot.
+            if server.core.logTerms.baseIndex > .zero { scheduleReplacement(of: member.uid, in: server) }
+            if !wasLogged { output.healing.append(.memberStarved(member.id)) }
         }
     }
 }

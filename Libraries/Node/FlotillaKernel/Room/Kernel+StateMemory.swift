@@ -74,12 +74,13 @@ extension Kernel {
                 if let server = servers[slot: slot], !server.storage.isWritingSnapshot { takeSnapshotSoon(of: server) }
             }
         }
-        let free = plan.statesWithReserve - room.states.bytes
-        guard room.restores?.claimedBytes == 0, let slot = room.halted.next(within: free, at: now),
+        guard room.restores?.claimedBytes == 0, let slot = room.halted.next(within: memoryForHaltedServers, at: now),
             let server = servers[slot: slot], stopServer(of: server.creation.clusterName) == nil
         else { return }
         stopped.restarting.insert(server.uid)
     }
+
+    var memoryForHaltedServers: Int { (room.capacity.plan?.statesWithReserve ?? .max) - room.states.bytes }
 
     /// How many bytes a server reads from its segments at a time to apply them. After a restart all may do so at once.
     var replayBytes: Int {

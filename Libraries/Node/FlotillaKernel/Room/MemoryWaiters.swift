@@ -12,6 +12,8 @@ struct MemoryWaiters {
 
     func contains(_ slot: Int) -> Bool { waiting.contains { $0.slot == slot } }
 
+    func bytes(neededBy slot: Int) -> Int? { waiting.first { $0.slot == slot }?.bytes }
+
     mutating func add(_ slot: Int, needing bytes: Int, at now: Instant) { waiting.append((slot, bytes, now)) }
 
     mutating func remove(_ slot: Int) { waiting.removeAll { $0.slot == slot } }

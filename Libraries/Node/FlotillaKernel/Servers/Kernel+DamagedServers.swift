@@ -44,18 +44,14 @@ extension Kernel {
         guard !replacement.isGranted, let (server, member) = server(addressedBy: replacement.address, from: peer),
             server.core.role == .leader
         else { return }
-        _ = scheduleReplacement(of: member.uid, in: server)
+        scheduleReplacement(of: member.uid, in: server)
     }
 
     /// Has a leader replace a running member as soon as that is safe.
-    ///
-    /// - Returns: `false` if that was already scheduled.
-    func scheduleReplacement(of member: ServerUID, in server: HostedServer) -> Bool {
-        let isNew = !server.damagedMembers.contains { $0.uid == member }
+    func scheduleReplacement(of member: ServerUID, in server: HostedServer) {
         server.damagedMembers.removeAll { $0.uid == member }
         server.damagedMembers.append((member, now + Self.requestLifetime))
         addToRepairs(server)
-        return isNew
     }
 
     /// The damaged members that a leader may replace now. It must be able to bring a new member up itself, and replaces

@@ -14,7 +14,7 @@ struct LiveEntries {
     init(_ live: LiveIndexes, _ server: RecoveredServer?) {
         self.live = server == nil ? LiveIndexes() : live
         segments = server?.files?.segments
-        logged = (server?.entries.firstIndex ?? .zero, server?.entries.lastIndex ?? .zero)
+        logged = (server?.firstUnflushedIndex ?? .zero, server?.entries.lastIndex ?? .zero)
         guard let segments else { return }
         // Entries in damaged segments are reported as damage.
         let unreadable = segments.members.filter { !$0.segment.isReadable }.compactMap(\.range)

@@ -29,6 +29,8 @@ public struct RecoveredServer {
     package internal(set) var files: ServerFiles?
     /// The last index that the log has reached, as the write-ahead log says, not counting truncated entries.
     var knownEnd = LogIndex.zero
+    /// The index from which on entries come from the write-ahead log, and not from segments. `take` sets it.
+    private(set) var firstUnflushedIndex = LogIndex.zero
     private let snapshotConfiguration: (index: LogIndex, configuration: ClusterConfiguration)?
     /// The part of the log before each gap, in order. Its entries are kept, because they may be in the write-ahead log
     /// only.
@@ -152,6 +154,7 @@ extension RecoveredServer {
 
     /// Adds the server's files, and hides the entries in them that the write-ahead log has replaced.
     mutating func take(_ found: ServerFiles?) {
+        firstUnflushedIndex = min(table.firstIndex, found?.firstUnflushedIndex(of: self) ?? entries.firstIndex)
         var reconciled = found
         reconciled?.reconcile(with: self)
         files = reconciled

@@ -24,9 +24,14 @@ extension ServerFiles {
             live.within(lastSegmentIndex.next, through: snapshot.index).first ?? snapshot.index.next
     }
 
+    /// The first entry of a server's log that is in no valid segment.
+    func firstUnflushedIndex(of server: RecoveredServer) -> LogIndex {
+        max(server.entries.firstIndex, lastValidIndex(in: server).next)
+    }
+
     /// The first entry that a server needs in memory, now that the whole write-ahead log has been replayed.
     func firstNeededIndex(of server: RecoveredServer) -> LogIndex {
-        let first = max(server.entries.firstIndex, lastValidIndex(in: server).next)
+        let first = firstUnflushedIndex(of: server)
         let areSegmentsDead = snapshots.newestSnapshot?.liveCount == 0 && lastSegmentIndex <= lastDeadIndex
         // Truncated entries in segments stay visible until a flush from `first` on hides them.
         return first > lastSegmentIndex || areSegmentsDead ? max(first, lastDeadIndex.next) : first

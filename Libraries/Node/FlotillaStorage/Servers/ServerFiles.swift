@@ -166,7 +166,7 @@ extension ServerFiles {
 
     /// Hides the entries in segments that are no longer in the log, now that the write-ahead log has been read.
     mutating func reconcile(with server: RecoveredServer) {
-        segments.truncate(from: min(server.table.firstIndex, firstNeededIndex(of: server)))
+        segments.truncate(from: server.firstUnflushedIndex)
         snapshots = snapshots.belonging(to: server.creation.clusterID)
     }
 }
