@@ -188,11 +188,11 @@ test-soak:
 
 test-etcd:
 	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_comparison test_etcdctl test_calls test_stores test_faults \
-		test_status test_certificates test_locks test_transport test_fuzz test_recipes test_manual
+		test_status test_certificates test_locks test_transport test_fuzz test_recipes test_manual test_http
 
 test-fleet:
 	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_runbook test_operators test_lost_fleet test_health test_services \
-		test_rollout test_package_version
+		test_repeated_restores test_rollout test_package_version
 
 test-released:
 	FLOTILLA_BIN=$(QUICK) $(PYTHON_TESTS) test_released_applications
@@ -244,14 +244,14 @@ soak:
 	FLOTILLA_BIN=$(or $(FLOTILLA_BIN),$(QUICK)) FLOTILLA_TEST_CLUSTERS=1000 $(PYTHON_TESTS) test_lost_fleet -k many_clusters
 
 etcd-clients:
-	ops/need-packages $(LIBRARIES) $(TOOLS) patroni postgresql python3-etcd python3-venv
+	ops/need-packages $(LIBRARIES) $(TOOLS) haproxy patroni postgresql python3-etcd python3-venv
 	[ -x "$${KUBERNETES_BIN:-.build/clients/bin}/vault" ] || \
 		micromamba create -y -p $(CURDIR)/.build/clients -c conda-forge kubernetes-{server,client,node}=1.34 vault=1.21 || \
 		{ echo "install micromamba, or set KUBERNETES_BIN to a folder with kube-apiserver, kubectl and kubeadm 1.34, and vault" >&2; exit 1; }
 	[ -n "$${FLOTILLA_BIN:-}" ] || $(MAKE) --no-print-directory build
 	FLOTILLA_TEST_REQUESTS=100000 FLOTILLA_TEST_FAULTS=60 \
 		$(PYTHON_TESTS) test_comparison test_faults test_etcdctl_load test_client_recipes test_kubernetes test_vault \
-		test_python_clients test_patroni
+		test_python_clients test_proxies test_patroni
 
 etcd-fuzz:
 	ops/need-packages python3
