@@ -10,6 +10,8 @@ struct ConnectionLimit {
     private static let nodes = 64
     /// The memory of an idle connection, which is mostly its read buffer.
     private static let connectionBytes = 64 << 10
+    /// What TLS adds to that.
+    private static let encryptionBytes = 96 << 10
     private static let warningInterval = Duration.seconds(60)
 
     /// How many segments the node may keep open for reading.
@@ -24,11 +26,11 @@ struct ConnectionLimit {
     /// - Parameters:
     ///   - openFiles: how many files the process may have open.
     ///   - memoryBytes: the memory for all connections; `nil` for no limit.
-    init(openFiles: UInt64 = flotilla_open_files_limit(), memoryBytes: Int? = nil) {
+    init(openFiles: UInt64 = flotilla_open_files_limit(), memoryBytes: Int? = nil, isEncrypted: Bool = false) {
         let files = Int(clamping: openFiles)
         segments = min(max(files / 16, 64), 1_024)
         let byFiles = files - min(Self.ownFiles + segments, files / 2)
-        most = min(byFiles, (memoryBytes ?? .max) / Self.connectionBytes)
+        most = min(byFiles, (memoryBytes ?? .max) / (Self.connectionBytes + (isEncrypted ? Self.encryptionBytes : 0)))
         cause = most < byFiles ? "memory-max-bytes" : "the limit on open files (ulimit -n)"
         mostWithClients = most - min(Self.nodes, most / 8)
     }

@@ -224,7 +224,8 @@ public final class FlotillaNode: Service {
             id: storage.directory.nodeID, name: configuration.name, incarnation: storage.directory.incarnation,
             address: configuration.advertise ?? listening)
         warnOfWildcard(identity.address)
-        let limit = ConnectionLimit(memoryBytes: configuration.kernel.memoryPlan?.connections)
+        let limit = ConnectionLimit(
+            memoryBytes: configuration.kernel.memoryPlan?.connections, isEncrypted: files.settings != nil)
         var reading = SegmentReadLimits(openFiles: limit.segments)
         reading.indexBytes = min(reading.indexBytes, configuration.kernel.memoryPlan?.segmentIndexes ?? .max)
         let worker = StorageWorker(
