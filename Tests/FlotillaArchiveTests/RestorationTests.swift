@@ -94,6 +94,16 @@ import Testing
                 && failure.advice.contains("`flotilla member add back@n2`"))
     }
 
+    @Test func `a restore waits for the memory that a replaced cluster frees`() async throws {
+        let attempts = Atomic(0)
+        let shortage = FlotillaError(.refused, "node n2 has too little memory for the member (memory-max-bytes)")
+        _ = try await restore { request in
+            guard case .changeMembers = request else { return nil }
+            return attempts.add(1, ordering: .relaxed).oldValue == 0 ? .error(shortage) : refusal
+        }
+        #expect(attempts.load(ordering: .relaxed) == 2)
+    }
+
     @Test func `a first member that another run has finished is not deleted`() async throws {
         let node = try await TestNode.start("n1")
         let cluster = try TestCluster("back", on: [node])

@@ -1,4 +1,5 @@
 import FlotillaClient
+import FlotillaFleet
 import FlotillaMachines
 import FlotillaWire
 
@@ -69,6 +70,7 @@ struct RestoredMembers {
     }
 
     private func add(_ node: NodeName, to cluster: ClusterClient<Counter>) async throws -> ServerUID {
+        let shortages = [.memory, .disk].map { Eligibility.Obstacle.lacks($0).reason(on: node) }
         let giveUp = ContinuousClock.now + Self.patience
         while true {
             do { return try await cluster.addMember(on: node, timeout: Self.patience).member } catch let error
@@ -76,6 +78,10 @@ struct RestoredMembers {
             {
                 // The previous member's promotion to voter may not be committed yet.
                 try await Task.sleep(for: .milliseconds(50))
+            } catch let error as FlotillaError where shortages.contains(error.message) && ContinuousClock.now < giveUp {
+                // A node needs some seconds to free what a deleted cluster has used, and does not notify clients.
+                report("waiting, because \(error.message)")
+                try await Task.sleep(for: .seconds(2))
             } catch let error as FlotillaError where error.code == .alreadyMember {
                 // An interrupted restore has added it, a host has joined its store, or a member is moved there.
                 let members = try await cluster.members(timeout: Self.patience).configuration.members
