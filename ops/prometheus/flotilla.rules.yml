@@ -91,6 +91,23 @@ groups:
             For 5 minutes, the catalogue has listed more clusters than the nodes report. Start stopped nodes and mount
             missing volumes. If `flotilla cluster list` still reports a cluster as lost, restore the cluster from a
             backup.
+      # FlotillaClusterLost cannot fire in this case, because the catalogue is lost too. Deleting the last cluster leaves a
+      # deletion record, and a node that is down may still hold clusters. The exporter may have been replaced as well.
+      - alert: FlotillaAllClustersLost
+        expr: >-
+          flotilla_clusters == 0
+          and min without (node) (flotilla_up) == 1
+          and max without (node) (flotilla_deletions) == 0
+          and ignoring (instance, pod) max_over_time(flotilla_clusters[1d]) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          runbook: docs/runbook.md#flotillaallclusterslost
+          summary: "All nodes respond to the exporter {{ $labels.instance }}, but all clusters have disappeared"
+          description: >-
+            For 1 minute, the nodes have had no clusters and no record of a deletion, although the fleet had clusters
+            within the last day. Check that the nodes' volumes are mounted. If the data is permanently lost, restore the
+            fleet from a backup.
       - alert: FlotillaDuplicateName
         expr: flotilla_duplicate_names > 0
         for: 1m
