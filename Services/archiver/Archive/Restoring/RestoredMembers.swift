@@ -6,6 +6,8 @@ import FlotillaWire
 /// Adds the further members of a restored cluster, one by one.
 struct RestoredMembers {
     private static let patience = Duration.seconds(60)
+    /// How long a node may need to return the memory and disk space of a deleted cluster.
+    private static let freeingTime = Duration.seconds(120)
 
     let client: FlotillaClient
     let name: ClusterName
@@ -70,6 +72,7 @@ struct RestoredMembers {
     }
 
     private func add(_ node: NodeName, to cluster: ClusterClient<Counter>) async throws -> ServerUID {
+        let freedBy = ContinuousClock.now + Self.freeingTime
         let shortages = [.memory, .disk].map { Eligibility.Obstacle.lacks($0).reason(on: node) }
         let giveUp = ContinuousClock.now + Self.patience
         while true {
@@ -78,8 +81,8 @@ struct RestoredMembers {
             {
                 // The previous member's promotion to voter may not be committed yet.
                 try await Task.sleep(for: .milliseconds(50))
-            } catch let error as FlotillaError where shortages.contains(error.message) && ContinuousClock.now < giveUp {
-                // A node needs some seconds to free what a deleted cluster has used, and does not notify clients.
+            } catch let error as FlotillaError where shortages.contains(error.message) && .now < freedBy {
+                // Nodes do not notify clients of free capacity, so the restore polls.
                 report("waiting, because \(error.message)")
                 try await Task.sleep(for: .seconds(2))
             } catch let error as FlotillaError where error.code == .alreadyMember {
