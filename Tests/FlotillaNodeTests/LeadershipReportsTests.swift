@@ -19,6 +19,8 @@ import Testing
         let warning = ["warning cluster kv: no leader, and this node reaches no quorum"]
         let logged = [0, 2, 3, 62, 63].map { lines($0, leaderless: lost) }
         #expect(logged == [[], [], warning, [], warning])
+        let duringElection = lines(64, leaderless: lost.mapValues { _ in true })
+        #expect(duringElection.isEmpty)
         reports.note(leader: try ServerID("kv@n2"), term: Term(7), at: at(64))
         let end = lines(64)
         #expect(end == ["info kv@n2 became the leader in term 7", "notice cluster kv: a leader is available again"])

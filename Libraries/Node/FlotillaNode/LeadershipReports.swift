@@ -40,7 +40,10 @@ struct LeadershipReports {
         nextReport = leaderless.isEmpty ? nil : now + Self.interval
         leaderlessSince = leaderless.keys.reduce(into: [:]) { $0[$1] = leaderlessSince[$1] ?? now }
         let lasting = leaderless.filter { now - (leaderlessSince[$0.key] ?? now) >= Self.patience }
-        let news = nextReminder <= now ? lasting : lasting.filter { reported[$0.key] != $0.value }
+        // A quorum that has just returned is no news, because an election follows.
+        let news =
+            nextReminder <= now
+            ? lasting : lasting.filter { reported[$0.key] == nil || reported[$0.key] == true && !$0.value }
         if news.count == lasting.count { nextReminder = now + Self.reminderInterval }
         let recovered = reported.keys.filter { lasting[$0] == nil && leaders[$0] != nil }
         defer { (reported, leaders) = (lasting, [:]) }
