@@ -25,6 +25,6 @@ import Testing
         writer.finish(within: .seconds(60))
         let lines = written.withLock { $0 }.split(separator: "\n")
         #expect(lines.count == LineWriter.linesMax + 2)
-        #expect(lines.first == "first" && lines.last == "3 lines were dropped, since nobody took them")
+        #expect(lines.first == "first" && lines.last == "3 lines were dropped, because the output blocked")
     }
 }

@@ -10,7 +10,7 @@ struct ConnectionLimit {
     private static let nodes = 64
     /// The memory of an idle connection, which is mostly its read buffer.
     private static let connectionBytes = 64 << 10
-    /// What TLS adds to that.
+    /// The additional memory of a TLS connection.
     private static let encryptionBytes = 96 << 10
     private static let warningInterval = Duration.seconds(60)
 

@@ -40,7 +40,7 @@ struct LeadershipReports {
         nextReport = leaderless.isEmpty ? nil : now + Self.interval
         leaderlessSince = leaderless.keys.reduce(into: [:]) { $0[$1] = leaderlessSince[$1] ?? now }
         let lasting = leaderless.filter { now - (leaderlessSince[$0.key] ?? now) >= Self.patience }
-        // A quorum that has just returned is no news, because an election follows.
+        // A restored quorum causes no new warning, because an election follows.
         let news =
             nextReminder <= now
             ? lasting : lasting.filter { reported[$0.key] == nil || reported[$0.key] == true && !$0.value }

@@ -62,7 +62,7 @@ package final class LineWriter: Sendable {
                 return nil
             }
             if state.dropped > 0 {
-                state.lines.append("\(warningPrefix)\(state.dropped) lines were dropped, since nobody took them")
+                state.lines.append("\(warningPrefix)\(state.dropped) lines were dropped, because the output blocked")
             }
             let text = state.lines.joined(separator: "\n") + "\n"
             state.lines.removeAll(keepingCapacity: true)

@@ -82,8 +82,8 @@ struct RestoredMembers {
                 // The previous member's promotion to voter may not be committed yet.
                 try await Task.sleep(for: .milliseconds(50))
             } catch let error as FlotillaError where shortages.contains(error.message) && .now < freedBy {
-                // Nodes do not notify clients of free capacity, so the restore polls.
                 report("waiting, because \(error.message)")
+                // Nodes do not notify clients of free capacity, so the restore polls.
                 try await Task.sleep(for: .seconds(2))
             } catch let error as FlotillaError where error.code == .alreadyMember {
                 // An interrupted restore has added it, a host has joined its store, or a member is moved there.
