@@ -14,4 +14,12 @@ import Testing
         #expect(trims { $0 < 15 ? 880 : 0 } == [30])
         #expect(trims(limit: 1 << 30) { $0 < 15 ? 880 : 0 } == Array(stride(from: 15, to: 60, by: 3)))
     }
+
+    @Test func `a successful trim does not delay the next trim`() {
+        var trimmer = HeapTrimmer(limit: nil)
+        let due = [(10, 900), (11, 30), (20, 900)].map {
+            trimmer.isDue(resident: $1 << 20, needed: 0, at: .seconds($0))
+        }
+        #expect(due == [true, false, true])
+    }
 }

@@ -20,6 +20,8 @@ package struct HeapTrimmer: Sendable {
     ///   - now: the time of a steady clock.
     package mutating func isDue(resident: Int, needed: Int, at now: Duration) -> Bool {
         peak = max(peak, needed)
+        // Only a trim that has freed nothing delays the next trim.
+        if let before = last?.resident, before - resident >= 8 << 20 { last = nil }
         let isNearLimit = limit.map { resident > $0 / 4 * 3 } ?? false
         guard now - periodStart >= (isNearLimit ? .seconds(1) : Self.period) else { return false }
         let kept = isNearLimit ? needed : peak + peak / 4
