@@ -78,6 +78,20 @@ import Testing
         let node = try EmbeddedNode.make("n1", in: "/none", machines: MachineRegistry()) { configuration in
             configuration.kernel.raft.appendBytes = .max
         }
-        #expect(node.configuration.kernelConfiguration.raft.appendBytes < Limits.frameBytes)
+        let kernel = node.configuration.kernelConfiguration(for: WALSettings(directory: "/none"))
+        #expect(kernel.raft.appendBytes < Limits.frameBytes)
+    }
+
+    @Test(arguments: [(460, [0, 0, 2]), (3_072, [4, 2, 7]), (100_000, [4, 8, 7])])
+    func `a small disk limits the log files that wait and that are kept for reuse`(mebibytes: Int, files: [Int]) throws
+    {
+        let configuration = try EmbeddedNode.make("n1", in: "/none", machines: MachineRegistry()) {
+            $0.kernel = KernelConfiguration()
+        }.configuration
+        var log = configuration.walSettings(in: NSTemporaryDirectory())
+        try #require(log.diskBytes != nil)
+        (log.diskBytes, log.fileBytes, log.preparedFiles) = (UInt64(mebibytes) << 20, 64 << 20, 2)
+        let kernel = configuration.kernelConfiguration(for: log)
+        #expect([kernel.logFilesBehind, kernel.extraLogFiles, log.maxPreparedFiles] == files)
     }
 }

@@ -239,7 +239,8 @@ public final class FlotillaNode: Service {
             // The handler for traps needs a stack of its own: a state machine may overflow this thread's.
             if configuration.handlesTraps { flotilla_take_signal_stack() }
             let kernel = Kernel(
-                identity: identity, start: directoryStart, configuration: configuration.kernelConfiguration,
+                identity: identity, start: directoryStart,
+                configuration: configuration.kernelConfiguration(for: storage.settings),
                 registry: machines,
                 seeds: configuration.peers, recovered: recovered, seed: .random(in: .min ... .max),
                 now: NodeRuntime.now, wallClock: flotilla_wall_nanoseconds(),

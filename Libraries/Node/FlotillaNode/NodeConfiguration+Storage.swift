@@ -11,6 +11,7 @@ extension NodeConfiguration {
         settings.maxTotalBytes = UInt64(clamping: walTotalBytes)
         settings.preparedFiles = walPreparedFiles
         settings.filesBehind = kernel.logFilesBehind
+        settings.diskBytes = ResourceUse.disk(of: directory)?.bytes
         settings.recoveryBytes = kernel.memoryTableBytes
         settings.syncMethod = walSyncMethod
         settings.commandBytes = kernel.commandBytes
@@ -28,12 +29,16 @@ extension NodeConfiguration {
     }
 
     /// The kernel's configuration, with the fields that overviews show.
-    var kernelConfiguration: KernelConfiguration {
+    func kernelConfiguration(for log: WALSettings) -> KernelConfiguration {
         var kernel = kernel
         // The receiver refuses longer frames. The difference leaves room for the fields around the entries.
         kernel.raft.appendBytes = min(kernel.raft.appendBytes, Limits.frameBytes - 4_096)
         kernel.dataDirectory = dataDirectory
         kernel.logFileBytes = walFileBytes
+        let filesBehind = min(kernel.logFilesBehind, log.maxOptionalFiles)
+        let extraFiles = min(kernel.extraLogFiles, log.maxOptionalFiles - filesBehind)
+        kernel.logFilesBehind = filesBehind
+        kernel.extraLogFiles = extraFiles
         kernel.segmentMaxBytes = segmentMaxBytes
         kernel.segmentMaxEntries = segmentMaxEntries
         // No fleet knows a port that the system has just chosen.

@@ -60,7 +60,7 @@ struct ResourceUse: Sendable {
         return limits.min()
     }
 
-    private static func disk(of path: String) -> Disk? {
+    static func disk(of path: String) -> Disk? {
         var status = statvfs()
         guard statvfs(path, &status) == 0, status.f_blocks > 0 else { return nil }
         let block = UInt64(status.f_frsize)

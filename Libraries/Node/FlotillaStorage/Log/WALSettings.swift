@@ -24,6 +24,8 @@ public struct WALSettings: Sendable {
     public var preparedFiles = 2
     /// How many full files may wait for a quiet server (`wal-max-files-behind`).
     package var filesBehind = 0
+    /// The size of the log's disk; `nil` if it is unknown.
+    package var diskBytes: UInt64?
     /// How many bytes of entries recovery loads before it knows which entries are needed.
     package var recoveryBytes = Int.max
     /// The maximum size of a batch in bytes, unless a single entry is longer.
@@ -66,7 +68,13 @@ public struct WALSettings: Sendable {
 
     /// How many files may be prepared, if released ones are reused. The files that wait for a quiet server are released
     /// together when one more is full. All are needed again, and a new file costs a write of its whole length.
-    package var maxPreparedFiles: Int { preparedFiles + max(preparedFiles, min(filesBehind, 63) + 1) }
+    package var maxPreparedFiles: Int {
+        preparedFiles + min(maxOptionalFiles, max(preparedFiles, min(filesBehind, 63) + 1))
+    }
+
+    /// How many files may be kept only to save work: full files that wait for quiet servers, or released files that wait
+    /// for reuse. They take an eighth of the disk at most, so that they cannot displace the data on a small disk.
+    package var maxOptionalFiles: Int { diskBytes.map { Int(clamping: $0 / 8 / max(1, fileBytes)) } ?? .max }
 
     /// The size at which batches and runs of entries are split. It is at most a quarter of a file, so that each fits
     /// into a fresh one behind its checkpoint.
