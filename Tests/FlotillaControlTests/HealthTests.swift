@@ -41,6 +41,12 @@ import Testing
         }
     }
 
+    @Test func `a full node is a problem only if the majority needs it`() {
+        let full: Set = [servers[2].node]
+        #expect(ClusterHealth.writeProblem(among: servers, fullNodes: full) == nil)
+        #expect(ClusterHealth.writeProblem(among: [servers[0], servers[2]], fullNodes: full)?.code == .noWriteQuorum)
+    }
+
     @Test mutating func `a halted leader does not count`() {
         servers[0].state = .halted
         #expect(ClusterHealth.leaderProblem(among: servers) == "4 running members responded (1 halted)")

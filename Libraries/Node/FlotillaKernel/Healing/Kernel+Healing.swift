@@ -81,12 +81,15 @@ extension Kernel {
                 "its copy to \(node) is queued on node \(identity.name)"
             case .rest: "its members are being changed"
             }
-        return "\(voters) of \(server.core.configuration.wantedVoters) voters; \(reason)"
+        return
+            "\(voters) of \(server.core.configuration.wantedVoters) voters; \(refusalForFullMembers(of: server)?.message ?? reason)"
     }
 
     /// Why a leader has lately cancelled a copy, why no node accepts its next step, or why a node refuses its member.
     func obstacleToHealing(of server: HostedServer) -> String? {
         guard server.core.role == .leader else { return nil }
+        // Each step needs a majority that can store a configuration entry.
+        if let refusal = refusalForFullMembers(of: server) { return refusal.message }
         if let obstacle = server.tenure?.obstacle(at: now) { return obstacle }
         for member in server.core.configuration.members
         where !server.core.isUp(member.uid) && fleetWatch.isUp(member.nodeID) {

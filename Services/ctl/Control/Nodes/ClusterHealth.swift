@@ -9,13 +9,16 @@ struct ClusterHealth {
     /// The clusters of which only removed members are left. Only the catalogue knows whether they were deleted.
     private(set) var leftovers: [ClusterName] = []
 
-    init(_ list: FlotillaClient.ClusterList) {
+    /// - Parameter fullNodes: the nodes that can store no more log entries.
+    init(_ list: FlotillaClient.ClusterList, fullNodes: Set<NodeName>) {
         let running = Set(list.clusters.filter { list.presence(of: $0.id) == .running }.map(\.name))
         for cluster in list.clusters {
             let servers = list.servers[cluster.id, default: []]
             if servers.contains(where: { $0.state == .ending }) { continue }
             switch list.presence(of: cluster.id) {
-            case .running: record(cluster.name, Self.leaderProblem(among: servers))
+            case .running:
+                record(cluster.name, Self.leaderProblem(among: servers))
+                if let problem = Self.writeProblem(among: servers, fullNodes: fullNodes) { problems.append(problem) }
             case .stopped: record(cluster.name, "its members are stopped")
             // These files belong to an earlier cluster of the same name.
             case _ where running.contains(cluster.name): continue
@@ -30,6 +33,18 @@ struct ClusterHealth {
         guard let reason else { return }
         problems.append(
             HealthProblem(code: .noLeader, cluster: "\(name)", message: "cluster \(name) has no leader: \(reason)"))
+    }
+
+    /// Returns a problem if a cluster has a leader, but needs members on full nodes to commit a write.
+    static func writeProblem(among servers: [ServerSummary], fullNodes: Set<NodeName>) -> HealthProblem? {
+        let full = servers.filter { fullNodes.contains($0.node) }
+        guard let name = full.first?.name, leaderProblem(among: servers) == nil,
+            leaderProblem(among: servers.filter { !fullNodes.contains($0.node) }) != nil
+        else { return nil }
+        let nodes = full.map(\.node.description).sorted().joined(separator: ", ")
+        return HealthProblem(
+            code: .noWriteQuorum, cluster: "\(name)",
+            message: "cluster \(name) rejects writes: memory or write-ahead log space is used up on \(nodes)")
     }
 
     /// Returns why a cluster has no leader, or `nil` if it has a leader. A leader notices a lost quorum only after a

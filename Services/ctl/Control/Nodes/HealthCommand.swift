@@ -45,7 +45,8 @@ struct HealthCommand: ControlCommand {
         let (list, overviews) = try await (listed, shown)
         let silent = list.silent + overviews.silent
         let state = FleetState(nodes: overviews.nodes, silent: silent, clusters: [], roster: try await roster)
-        let clusters = ClusterHealth(list)
+        let clusters = ClusterHealth(
+            list, fullNodes: Set(state.nodes.filter { $0["out_of_room"] == 1 }.map(\.node.name)))
         var problems = HealthProblem.ofNodes(in: state, listed: list.nodes) + clusters.problems
         if silent.isEmpty {
             problems += try await lostClusters(besides: list, leftovers: clusters.leftovers, client)

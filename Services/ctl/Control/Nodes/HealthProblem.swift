@@ -8,6 +8,7 @@ struct HealthProblem: Encodable {
         case unreachable
         case candidateDisk = "candidate_disk"
         case noLeader = "no_leader"
+        case noWriteQuorum = "no_write_quorum"
         case clusterLost = "cluster_lost"
         case incomplete
     }
