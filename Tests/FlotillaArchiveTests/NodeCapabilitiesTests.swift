@@ -31,7 +31,7 @@ import Testing
 
     @Test func `a node needs the state machine in the version of the backup`() throws {
         #expect(try refusal(machine: "tree").contains("state machine tree"))
-        #expect(try refusal(version: 3).contains("lacks version 3"))
+        #expect(try refusal(version: 3).contains("has only version 2"))
         #expect(try refusal(version: 0).contains("lacks version 0"))
     }
 

@@ -85,7 +85,7 @@ extension ClusterFollower {
         }
         guard let backlog, deferral.allows(backlog) else { return false }
         guard let member = cluster.view.sources.first,
-            let bytes = await stateSizes.bytes(of: member, maxAge: configuration.interval / 10, client: client)
+            let bytes = await stateSizes.bytes(of: member, maxAge: configuration.interval / 2, client: client)
         else { return true }
         return !shrink.hasShrunk(to: bytes, snapshotBytes: backlog.snapshotBytes)
     }

@@ -72,12 +72,11 @@ extension NodeCapabilities {
 
 extension NodeCapabilities.Node {
     fileprivate func obstacle(to needs: RestoreNeeds, replacing replaced: ClusterName) -> Eligibility.Obstacle? {
-        guard mark == .active else { return .marked(mark) }
-        guard let machine = machines.first(where: { $0.name == needs.machine }),
-            machine.lowest <= needs.version, needs.version <= machine.highest
-        else {
-            return .lacksMachine(needs.machine, needs.version)
-        }
+        var facts = Eligibility.Node(name: overview.node.name)
+        facts.mark = mark
+        facts.machines = machines.reduce(into: [:]) { $0[$1.name] = min($1.lowest, $1.highest)...$1.highest }
+        let verdict = Eligibility(for: .request, machine: (needs.machine, needs.version)).verdict(on: facts)
+        if let obstacle = verdict.obstacle { return obstacle }
         let member = overview.servers.first { $0.cluster == replaced }
         func value(_ name: String) -> UInt64? { overview.values.first { $0.name == name }?.value }
         func growth(to bytes: UInt64, from name: String) -> UInt64 {
