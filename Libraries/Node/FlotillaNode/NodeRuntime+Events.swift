@@ -38,7 +38,7 @@ extension NodeRuntime {
         case .serverDeleted(let server, let cluster): logger.info("\(server) of cluster \(cluster) deleted")
         case .dataKept(let server, let path, let days):
             logger.info("what \(server) had is kept in \(path) for \(days) days, where there is room")
-        case .dataNotKept(let server, let reason): logger.warning("what \(server) had is gone: \(reason)")
+        case .dataNotKept(let server, let reason): logger.warning("the files of \(server) were not kept: \(reason)")
         case .serverLost(let uid, let server, let reason):
             logger.error(
                 "\(server?.description ?? "a server") (\(uid)) is corrupt and was quarantined; the leader of its cluster replaces it: \(reason)"

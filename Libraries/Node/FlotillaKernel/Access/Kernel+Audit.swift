@@ -26,7 +26,7 @@ extension Kernel {
     /// Describes what a request changes; `nil` for a request that is not audited.
     func auditedAction(of request: ClientRequest) -> String? {
         switch request {
-        case .startCluster(let start): "create it on \(start.nodes.abridged)"
+        case .startCluster(let start): "create members on \(start.nodes.abridged)"
         case .transferLeadership(_, let node, _): "transfer leadership to \(node)"
         case .triggerElection: "start an election on \(name)"
         case .changeMembers(let uid, let change, _, _): action(of: change, by: uid)
