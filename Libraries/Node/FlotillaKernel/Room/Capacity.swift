@@ -68,13 +68,15 @@ struct Capacity {
     }
 
     /// The largest member that fits in place of an existing member. Sizes are estimates, so an eighth is kept free.
-    func capacity(replacing old: MemberSize, storedBytes: Int) -> MemberSize {
+    func capacity(replacing old: MemberSize, storedBytes: Int, isWasteful: Bool) -> MemberSize {
         let memory = room.memory.map {
             old.memoryBytes + max($0.freeBytes / 8 * 7, min($0.smallBytes, $0.bytesWithReserve))
         }
         // If many members fill the disk together, none of them frees the whole reserve. Each that has shrunk contributes.
         let disk = measurement.disk.map {
-            max(($0.freeBytes + storedBytes - diskReserve) / 8 * 7, old.diskBytes / 4 * 3)
+            max(
+                ($0.freeBytes + storedBytes - diskReserve) / 8 * 7, isWasteful ? storedBytes / 2 : old.diskBytes / 4 * 3
+            )
         }
         return MemberSize(memoryBytes: memory ?? .max, diskBytes: disk ?? .max)
     }

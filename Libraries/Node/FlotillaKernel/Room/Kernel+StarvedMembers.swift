@@ -14,17 +14,35 @@ extension Kernel {
     func lacksDiskSpace(_ server: HostedServer) -> Bool {
         isOutOfDiskSpace && (server.heldBack != nil || server.storage.receivesFrom != nil)
             || isLogBlockedByDiskSpace && server.core.durableIndex < server.core.lastIndex
+            || cannotReclaim(server)
+    }
+
+    /// Whether most of a server's files are obsolete, and the server has no disk space to rewrite the rest.
+    private func cannotReclaim(_ server: HostedServer) -> Bool {
+        room.spaceFailures.isPersistent(for: server.uid) && room.capacity.isDiskTight
+            && server.storedBytes > server.storagePolicy.idleSlackBytes + 2 * server.liveBytes
+    }
+
+    /// Only one such server asks for a replacement, because the freed space may be enough for the other servers.
+    private var mostWastefulServer: HostedServer? {
+        servers.filter { cannotReclaim($0) && $0.core.configuration.voters.count > 1 && $0.core.leader != nil }
+            .max { $0.storedBytes - $0.liveBytes < $1.storedBytes - $1.liveBytes }
     }
 
     func isStarved(_ server: HostedServer) -> Bool { lacksDiskSpace(server) || room.halted.contains(server.slot) }
 
     func reportStarvedServers() {
+        room.spaceFailures.expire(at: now)
         guard isOutOfDiskSpace || room.halted.leastBytes > 0, room.nextStarvationReport <= now else { return }
         // Each pause between two attempts to receive a snapshot has a report.
         room.nextStarvationReport = now + (Self.fullDiskPause - .seconds(1))
+        let wasteful = mostWastefulServer
+        if let wasteful, wasteful.core.role == .leader { handOverForRoom(wasteful, after: .zero) }
         for server in servers where isStarved(server) && server.storage.incoming == nil && !server.storage.isInstalling
         {
-            guard let peer = server.core.leader.flatMap(server.peer), let report = starvationReport(of: server) else {
+            guard let peer = server.core.leader.flatMap(server.peer),
+                let report = starvationReport(of: server, isWasteful: server === wasteful)
+            else {
                 continue
             }
             send(.starved(report), to: peer)
@@ -32,7 +50,7 @@ extension Kernel {
     }
 
     /// Returns `nil` if replacing the server would free nothing worthwhile, or if the free disk space is unknown.
-    private func starvationReport(of server: HostedServer) -> StarvationReport? {
+    private func starvationReport(of server: HostedServer, isWasteful: Bool) -> StarvationReport? {
         // A halted server that fits only waits for its turn to restart.
         let lacksMemory = room.halted.bytes(neededBy: server.slot).map { $0 > memoryForHaltedServers } ?? false
         guard
@@ -40,9 +58,11 @@ extension Kernel {
                 || lacksDiskSpace(server) && room.capacity.room.disk != nil
                     && server.storedBytes > server.storagePolicy.idleSlackBytes
         else { return nil }
+        let capacity = room.capacity.capacity(
+            replacing: size(of: server), storedBytes: server.storedBytes, isWasteful: isWasteful)
         return StarvationReport(
-            member: server.stray, applied: min(server.applied, server.core.durableIndex),
-            capacity: room.capacity.capacity(replacing: size(of: server), storedBytes: server.storedBytes),
+            member: server.stray, applied: isWasteful ? .zero : min(server.applied, server.core.durableIndex),
+            capacity: capacity,
             spareDiskBytes: lacksMemory ? 0 : UInt64(room.capacity.room.disk?.freeBytes ?? 0) / 2)
     }
 

@@ -9,6 +9,7 @@ struct NodeRoom {
     var capacity: Capacity
     var states = StateLedger()
     var halted = MemoryWaiters()
+    var spaceFailures = SpaceFailures()
     var nextStarvationReport = Instant(nanoseconds: 0)
     var reservations: Reservations
     /// `nil` without a memory limit.

@@ -58,7 +58,7 @@ extension Kernel {
         _ = repair(server, failure)
         if let cause = failure.cause {
             guard !cause.isOutOfSpace else {
-                noteFullDisk(failure)
+                noteFullDisk(failure, for: server.uid)
                 return repeatCompaction(of: server, after: .seconds(1))
             }
             guard cause.isOfReading else { return endNode(because: failure) }

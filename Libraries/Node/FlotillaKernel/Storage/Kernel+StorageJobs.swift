@@ -42,7 +42,7 @@ extension Kernel {
         if case .approvals = pending { approvalsSaved(outcome.result) }
         if case .roster = pending { rosterSaved(outcome.result) }
         if case .directoryMark(let level) = pending { directoryMarked(level, outcome.result) }
-        if case .failure(let error) = outcome.result { noteFullDisk(error) }
+        if case .failure(let error) = outcome.result { noteFullDisk(error, for: outcome.server) }
         guard let server = hosted(outcome.server) else {
             if case .flush(let order, _) = pending { lastFlushEnded(order, of: outcome.server, outcome.result) }
             return
@@ -205,9 +205,10 @@ extension Kernel {
     }
 
     /// If a job has found no room, the data of deleted servers is removed. The log of the process says so once a minute.
-    func noteFullDisk(_ error: StorageError) {
+    func noteFullDisk(_ error: StorageError, for server: ServerUID) {
         guard error.cause?.isOutOfSpace == true else { return }
         discarded.tidy(by: now)
+        room.spaceFailures.note(server, at: now)
         guard !isDataDiskFull else { return }
         dataDiskFullAt = now
         output.events.append(.dataDiskFull(reason: error.message))

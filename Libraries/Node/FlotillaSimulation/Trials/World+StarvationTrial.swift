@@ -11,6 +11,7 @@ extension World {
 
     func tryStarvedMembers(_ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness) -> Bool {
         let small = computers[nodes[0]]
+        if random.chance(perMille: 200) { return tryBlockedReclaiming(on: small, nodes, trialClient, &random) }
         let lacksMemory = random.chance(perMille: 250)
         let count = lacksMemory ? 1 : random.pick([1, 1, 6])
         let large = (0..<count).compactMap {
@@ -21,7 +22,7 @@ extension World {
         }
         let clusters = (large + [neighbour]).map(\.cluster)
         let items = Self.starvingItems / count
-        if !lacksMemory { limitDisk(of: small) }
+        if !lacksMemory { limitDisk(of: small, to: Self.smallNodeBytes) }
         guard reached("fill the clusters", large.allSatisfy { $0.fill(atMost: items) == items }) else { return false }
         if lacksMemory { (small.isAboveMemory, small.memoryBytes) = (true, Self.smallNodeBytes) }
         if lacksMemory || random.chance(perMille: 300), !restartAll([small.number]) { return false }
@@ -48,8 +49,26 @@ extension World {
         return endAll(clusters, trialClient)
     }
 
-    private func limitDisk(of computer: Computer) {
-        let size = Self.smallNodeBytes
+    /// Another program takes all free disk space. The member can log the deletions, but cannot write a snapshot.
+    private func tryBlockedReclaiming(
+        on small: Computer, _ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness
+    ) -> Bool {
+        let items = Self.starvingItems / 2
+        guard let large = hoarder("large", random.pick(["kv", "queue"]), nodes, trialClient, &random),
+            reached("fill the cluster", large.fill(atMost: items) == items)
+        else { return false }
+        wait(10_000_000_000)
+        let size = small.disk.usedBytes
+        limitDisk(of: small, to: size)
+        guard reached("delete data", large.delete((0..<items).filter { $0 % 10 > 0 })) else { return false }
+        let hasRecovered = advance(for: 180_000_000_000) {
+            hasCaughtUp(small, in: large.cluster) && small.disk.usedBytes < size - Self.smallNodeBytes / 2
+        }
+        if !hasRecovered { fail(.wayOut, "\(small.name) has not reclaimed deleted data: \(state(of: large.cluster))") }
+        return endAll([large.cluster], trialClient)
+    }
+
+    private func limitDisk(of computer: Computer, to size: Int) {
         computer.disk.capacityBytes = size
         repeatUntilEnd {
             computer.serving?.act { $0.measured(SystemReading(disk: (size, max(0, size - computer.disk.usedBytes)))) }

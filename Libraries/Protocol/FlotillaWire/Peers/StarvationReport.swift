@@ -1,9 +1,10 @@
 import NIOCore
 
-/// Tells a leader that a member applies nothing because its node lacks memory or disk space.
+/// Tells a leader that a member is stuck because its node lacks memory or disk space.
 package struct StarvationReport: Equatable, Sendable, WireCodable {
     /// The sender, which may not know yet that it was removed.
     package let member: Stray
+    /// The sender's progress. It is zero if applying entries does not help, because the sender cannot reclaim disk space.
     package let applied: LogIndex
     /// The largest new member that would fit in place of the sender.
     package let capacity: MemberSize

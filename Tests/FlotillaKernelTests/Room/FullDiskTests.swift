@@ -1,0 +1,64 @@
+import FlotillaConsensus
+import FlotillaMachines
+import FlotillaWire
+import Synchronization
+import Testing
+
+@testable import FlotillaKernel
+@testable import FlotillaStorage
+
+/// Which members are replaced because the disk of their node is full.
+@Suite struct FullDiskTests {
+    /// Stores 2 MB in a queue, and lets all further writes to the data disk of a node fail.
+    private func fill(_ node: Int, of rig: RoomRig) async throws -> HostedServer {
+        try await rig.enqueue(20, to: "c")
+        let server = try rig.server("c", on: node)
+        rig.fleet[node].kernel.startFlush(of: server, through: server.applied)
+        await rig.setFreeDisk(0, on: node)
+        rig.files.disk(node).isFull.withLock { $0 = true }
+        return server
+    }
+
+    @Test(arguments: [1, 3])
+    func `a current member is replaced if it has no space to reclaim deleted data`(node: Int) async throws {
+        let rig = try await RoomRig(["c": "queue"])
+        let (old, other) = (try await fill(node, of: rig), try rig.server("c", on: 2))
+        rig.fleet[node].kernel.takeSnapshotSoon(of: old)
+        await rig.files.run(milliseconds: 45_000)
+        #expect(other.core.configuration.isVoter(old.uid), "all of its data is live")
+
+        try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
+        try #require(await rig.files.run(atMost: 45_000) { old.isDeleted })
+        rig.files.disk(node).isFull.withLock { $0 = false }
+        #expect(await rig.files.run(atMost: 20_000) { other.core.configuration.voters.count == 3 })
+        #expect(try rig.server("c", on: node).storedBytes < 300_000)
+    }
+
+    @Test func `a disk that is full briefly causes no replacement`() async throws {
+        let rig = try await RoomRig(["c": "queue"])
+        let old = try await fill(3, of: rig)
+        try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
+        rig.fleet[3].kernel.takeSnapshotSoon(of: old)
+        await rig.files.run(milliseconds: 15_000)
+        rig.files.disk(3).isFull.withLock { $0 = false }
+        await rig.files.run(milliseconds: 45_000)
+        #expect(!old.isDeleted && old.storedBytes < 300_000)
+    }
+
+    @Test func `a full separate log disk causes no replacement, and is reported if it blocks healing`() async throws {
+        let rig = try await RoomRig(["c": "queue"])
+        try await rig.enqueue(20, to: "c")
+        let (node, old, leader) = (rig.fleet[3], try rig.server("c", on: 3), try rig.server("c", on: 1))
+        await rig.setFreeDisk(6 << 20, on: 3)
+        node.status.diskFull = true
+        node.kernel.walCompleted([], status: node.status)
+        try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
+        await rig.files.run(milliseconds: 30_000)
+        #expect(old.applied < leader.applied && leader.core.configuration.isVoter(old.uid))
+        #expect(rig.fleet[1].kernel.obstacleToHealing(of: leader) == nil)
+
+        rig.fleet.kill(rig.fleet[2])
+        await rig.files.run(milliseconds: 3_000)
+        #expect(rig.fleet[1].kernel.obstacleToHealing(of: leader)?.hasSuffix("is used up on n3") == true)
+    }
+}
