@@ -42,7 +42,8 @@ struct Capacity {
 
     /// Whether large clusters are refused, and the node does not expect more room.
     var lacksMemory: Bool { memoryShortSince != nil && room.memory?.isFreeing == false }
-    var lacksDisk: Bool { diskShortSince != nil && room.disk?.isFreeing == false }
+    /// Whether disk space has been short for longer than a compaction explains. It stays set until space is free again.
+    private(set) var lacksDisk = false
 
     /// - Parameter applied: the bytes of all entries that the node has applied.
     mutating func note(_ measurement: SystemReading, largestSnapshot: Int, applied: Int) {
@@ -108,6 +109,7 @@ struct Capacity {
             freeBytes: free - diskReserve, bytesWithReserve: free - diskReserve / 2, smallBytes: diskReserve / 128)
         isDiskTight = space.freeBytes < (isDiskTight ? diskReserve : diskReserve / 2)
         diskShortSince = space.freeBytes < diskReserve / 16 ? diskShortSince ?? now : nil
+        lacksDisk = diskShortSince.map { lacksDisk || now - $0 >= Self.diskPatience } ?? false
         if diskShortSince != nil { space.limitHistory(of: states, to: diskReserve / 16, isUsedUp: true) }
         // Growth alone never takes most of the reserve. A compaction or another program has, and may give it back.
         space.isFreeing = diskShortSince.map { now - $0 < Self.diskPatience || free < diskReserve / 4 } ?? false
