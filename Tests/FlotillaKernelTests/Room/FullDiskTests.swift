@@ -12,6 +12,11 @@ import Testing
     /// Stores 2 MB in a queue, and lets all further writes to the data disk of a node fail.
     private func fill(_ node: Int, of rig: RoomRig) async throws -> HostedServer {
         try await rig.enqueue(20, to: "c")
+        await rig.setFreeDisk(8 << 20, on: 1, 2, 3)
+        return try await failWrites(on: node, of: rig)
+    }
+
+    private func failWrites(on node: Int, of rig: RoomRig) async throws -> HostedServer {
         let server = try rig.server("c", on: node)
         rig.fleet[node].kernel.startFlush(of: server, through: server.applied)
         await rig.setFreeDisk(0, on: node)
@@ -26,12 +31,32 @@ import Testing
         rig.fleet[node].kernel.takeSnapshotSoon(of: old)
         await rig.files.run(milliseconds: 45_000)
         #expect(other.core.configuration.isVoter(old.uid), "all of its data is live")
+        #expect(!rig.fleet[node].kernel.fitness(of: old).canLead)
 
         try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
         try #require(await rig.files.run(atMost: 45_000) { old.isDeleted })
         rig.files.disk(node).isFull.withLock { $0 = false }
         #expect(await rig.files.run(atMost: 20_000) { other.core.configuration.voters.count == 3 })
         #expect(try rig.server("c", on: node).storedBytes < 300_000)
+    }
+
+    @Test(arguments: [2, 3])
+    func `with two full disks, the member with disk space becomes the leader`(second: Int) async throws {
+        let rig = try await RoomRig(["c": "queue"])
+        let full = [try await fill(1, of: rig), try await failWrites(on: second, of: rig)]
+        try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
+        try #require(await rig.files.run(atMost: 45_000) { rig.fleet.leader(of: "c") ?? 1 != 1 })
+        #expect(rig.fleet.leader(of: "c") == 5 - second)
+        #expect(await rig.files.run(atMost: 30_000) { full.contains { $0.isDeleted } })
+    }
+
+    @Test func `a shortage is reported until disk space is free again`() async throws {
+        let rig = try await RoomRig([:])
+        for (free, isShort) in [(1 << 20, true), (0, true), (6 << 20, false), (0, true)] {
+            await rig.setFreeDisk(free, on: 3)
+            await rig.files.run(milliseconds: 11_000)
+            #expect((rig.fleet[3].kernel.lackOfRoom != nil) == isShort)
+        }
     }
 
     @Test func `a disk that is full briefly causes no replacement`() async throws {

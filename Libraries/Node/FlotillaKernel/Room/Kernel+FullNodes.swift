@@ -59,7 +59,7 @@ extension Kernel {
     /// Hands over to a member with room, if a majority has room and so can commit commands without this node.
     ///
     /// - Parameter duration: how long this node has had no room.
-    func handOverForRoom(_ server: HostedServer, after duration: Duration) {
+    private func handOverForRoom(_ server: HostedServer, after duration: Duration) {
         handOver(server, because: .noRoom) { candidates in
             let able = selfSufficient(candidates, in: server)
             // A node that was full within the last minute may be full again as soon as it leads, and hands over once a

@@ -17,10 +17,13 @@ extension Kernel {
             || cannotReclaim(server)
     }
 
+    func cannotWriteFiles(_ server: HostedServer) -> Bool {
+        room.spaceFailures.isPersistent(for: server.uid) && room.capacity.isDiskTight
+    }
+
     /// Whether most of a server's files are obsolete, and the server has no disk space to rewrite the rest.
     private func cannotReclaim(_ server: HostedServer) -> Bool {
-        room.spaceFailures.isPersistent(for: server.uid) && room.capacity.isDiskTight
-            && server.storedBytes > server.storagePolicy.idleSlackBytes + 2 * server.liveBytes
+        cannotWriteFiles(server) && server.storedBytes > server.storagePolicy.idleSlackBytes + 2 * server.liveBytes
     }
 
     /// Only one such server asks for a replacement, because the freed space may be enough for the other servers.
@@ -36,8 +39,10 @@ extension Kernel {
         guard isOutOfDiskSpace || room.halted.leastBytes > 0, room.nextStarvationReport <= now else { return }
         // Each pause between two attempts to receive a snapshot has a report.
         room.nextStarvationReport = now + (Self.fullDiskPause - .seconds(1))
+        for server in servers where server.core.role == .leader && cannotWriteFiles(server) {
+            handOverForDiskSpace(server)
+        }
         let wasteful = mostWastefulServer
-        if let wasteful, wasteful.core.role == .leader { handOverForRoom(wasteful, after: .zero) }
         for server in servers where isStarved(server) && server.storage.incoming == nil && !server.storage.isInstalling
         {
             guard let peer = server.core.leader.flatMap(server.peer),
@@ -46,6 +51,15 @@ extension Kernel {
                 continue
             }
             send(.starved(report), to: peer)
+        }
+    }
+
+    /// Only a leader that has the disk space for a snapshot can replace starved members.
+    private func handOverForDiskSpace(_ server: HostedServer) {
+        handOver(server, because: .noRoom) { candidates in
+            selfSufficient(candidates, in: server).filter {
+                server.peer(of: $0.uid)?.room.disk?.bytesWithReserve ?? 0 > 0
+            }
         }
     }
 
