@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaFleet
 import FlotillaMachines
 import FlotillaWire
 import Synchronization
