@@ -32,10 +32,11 @@ import Testing
             }
             // Another program takes what is left.
             try disk.fill()
+            // The archiver may use the freed space for its only further snapshot before the command exits.
+            let before = archiver.printed.ranges(of: "archived a snapshot").count
             let pruned = try await run("/usr/bin/env", command("prune", "--keep", "1"))
             #expect(pruned.status == 0 && !pruned.output.hasPrefix("removed 0"), "\(pruned.output)\(pruned.error)")
             try disk.makeRoom()
-            let before = archiver.printed.ranges(of: "archived a snapshot").count
             try await change(until: "it goes on") { archiver.printed.ranges(of: "archived a snapshot").count > before }
             archiver.signal(SIGTERM)
             #expect(try await archiver.ended() == 0)
