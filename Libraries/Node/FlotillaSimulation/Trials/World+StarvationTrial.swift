@@ -49,7 +49,7 @@ extension World {
         return endAll(clusters, trialClient)
     }
 
-    /// Another program takes all free disk space. The member can log the deletions, but cannot write a snapshot.
+    /// Another program takes all free disk space. The node must still return the space of deleted data.
     private func tryBlockedReclaiming(
         on small: Computer, _ nodes: [Int], _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Bool {
