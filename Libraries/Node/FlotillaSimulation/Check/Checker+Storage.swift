@@ -19,7 +19,15 @@ extension Checker {
         guard let segments = server.files?.segments else {
             return [LogLine](repeating: .covered, count: Int(end.rawValue) - 1)
         }
-        return lines(segments, on: host, from: LogIndex(1), to: end, base: server.snapshot.index)
+        let readable = lines(segments, on: host, from: LogIndex(1), to: end, base: server.snapshot.index)
+        guard world.computers[host].isDamaged else { return readable }
+        // A node finds corruption in a segment only when it reads the entry. Until then, the node may acknowledge an
+        // entry that was durable before the simulator corrupted it.
+        return readable.enumerated().map { place, line in
+            let index = LogIndex(UInt64(place + 1))
+            guard line == .covered, index > server.snapshot.index, segments.lookUp(index) != nil else { return line }
+            return durable.line(of: server.creation.uid, at: index) ?? line
+        }
     }
 
     /// A restart must not load the entries of a server's last flush into memory again.
