@@ -7,7 +7,8 @@ import Testing
 @Suite struct NodeCapabilitiesTests {
     /// The node has 100 bytes each of free memory and disk space, and the replaced member uses another 50.
     private func refusal(
-        machine: String = "kv", version: MachineVersion = 2, memory: UInt64 = 150, disk: UInt64 = 150
+        machine: String = "kv", version: MachineVersion = 2, memory: UInt64 = 150, disk: UInt64 = 150,
+        hasMachines: Bool = true
     ) throws -> String {
         let (name, cluster) = (try NodeName("n1"), try ClusterName("kv"))
         let member = NodeOverview.Server(
@@ -21,7 +22,7 @@ import Testing
             ],
             peers: [], servers: [member])
         let node = NodeCapabilities.Node(
-            overview: overview, machines: [.init(name: "kv", lowest: 1, highest: 2, approved: 2)])
+            overview: overview, machines: hasMachines ? [.init(name: "kv", lowest: 1, highest: 2, approved: 2)] : [])
         let needs = RestoreNeeds(machine: machine, version: version, memoryBytes: memory, diskBytes: disk)
         do { try NodeCapabilities(nodes: [name: node]).check(needs, on: [name], replacing: cluster) } catch {
             return "\(error)"
@@ -31,6 +32,7 @@ import Testing
 
     @Test func `a node needs the state machine in the version of the backup`() throws {
         #expect(try refusal(machine: "tree").contains("state machine tree"))
+        #expect(try refusal(hasMachines: false).contains("state machine kv"))
         #expect(try refusal(version: 3).contains("has only version 2"))
         #expect(try refusal(version: 0).contains("lacks version 0"))
     }

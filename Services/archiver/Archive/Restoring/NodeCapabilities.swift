@@ -72,6 +72,8 @@ extension NodeCapabilities {
 
 extension NodeCapabilities.Node {
     fileprivate func obstacle(to needs: RestoreNeeds, replacing replaced: ClusterName) -> Eligibility.Obstacle? {
+        // Eligibility accepts an empty list as unknown, which is not enough to justify a deletion.
+        guard !machines.isEmpty else { return .lacksMachine(needs.machine, needs.version) }
         var facts = Eligibility.Node(name: overview.node.name)
         facts.mark = mark
         facts.machines = machines.reduce(into: [:]) { $0[$1.name] = min($1.lowest, $1.highest)...$1.highest }
