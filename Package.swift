@@ -147,7 +147,7 @@ let libraries: [Target] = [
             "FlotillaClient", "FlotillaText", "FlotillaNode", "FlotillaMachine", "FlotillaMachines", "FlotillaWire",
             nioCore, logging,
         ]),
-    // What an application imports: the client, with calls for each built-in state machine.
+    // The client, with calls for each built-in state machine.
     library(
         "Flotilla", in: "SDK",
         [
@@ -160,10 +160,18 @@ let libraries: [Target] = [
             "Flotilla", "FlotillaClient", "FlotillaText", "FlotillaNode", "FlotillaMachine", "FlotillaMachines",
             "FlotillaWire", nioCore, logging, lifecycle, metrics,
         ]),
-    // `Data`, `Date` and `UUID` as commands, replies and queries. No other library may depend on it.
+    // `Data`, `Date` and `UUID` as commands, replies and queries. Among the libraries, only the kits may depend on it.
     library("FlotillaFoundation", in: "StateMachines", ["FlotillaCoding", "FlotillaWire"]),
     // The same for `Result`.
     library("FlotillaResult", in: "StateMachines", ["FlotillaWire", nioCore]),
+    // The kits only re-export other modules, so that an application needs one product and one import. They are separate
+    // modules because their conformances of standard types could conflict with those of an existing program.
+    library(
+        "FlotillaKit", in: "SDK", ["Flotilla", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult", hashTrees]),
+    library(
+        "FlotillaEmbeddedKit", in: "SDK",
+        ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult", hashTrees]),
+    library("FlotillaTestKit", in: "SDK", ["FlotillaEmbeddedKit", "FlotillaTesting"]),
 ]
 
 // Each service is a library with its logic, so that it can be tested, and a main of a few lines.
@@ -250,10 +258,7 @@ let examples: [Target] = [
 let testTargets: [Target] = [
     tests(
         "DocsTests",
-        [
-            "FlotillaCoding", "FlotillaEmbedded", "FlotillaTesting", "Hall", "FlotillaResult", hashTrees, hummingbird,
-            lifecycle, logging, signals,
-        ]),
+        ["FlotillaKit", "FlotillaEmbeddedKit", "FlotillaTestKit", "Hall", hummingbird, lifecycle, logging, signals]),
     tests("HallTests", ["Hall", "FlotillaTesting", "FlotillaWire"]),
     tests("SeatsTests", ["Seats", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
     tests("BankTests", ["Accounts", "FlotillaCoding", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
@@ -417,6 +422,9 @@ let products: [Product] = [
     .executable(name: "flotilla-exporter", targets: ["FlotillaExporterCommand"]),
     .executable(name: "flotilla-etcd", targets: ["FlotillaEtcdCommand"]),
     .executable(name: "flotilla-simulate", targets: ["FlotillaSimulateCommand"]),
+    .library(name: "FlotillaKit", targets: ["FlotillaKit"]),
+    .library(name: "FlotillaEmbeddedKit", targets: ["FlotillaEmbeddedKit"]),
+    .library(name: "FlotillaTestKit", targets: ["FlotillaTestKit"]),
     .library(name: "Flotilla", targets: ["Flotilla"]),
     .library(
         name: "FlotillaClient", targets: ["FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire"]),

@@ -12,6 +12,7 @@ import Testing
         "SDK/FlotillaClient", "SDK/FlotillaStore", "SDK/Flotilla", "SDK/FlotillaEmbedded",
         // The highest, as only a program may choose their conformances.
         "StateMachines/FlotillaFoundation", "StateMachines/FlotillaResult",
+        "SDK/FlotillaKit", "SDK/FlotillaEmbeddedKit", "SDK/FlotillaTestKit",
     ]
     private static let libraries = layers.map { URL(filePath: $0).lastPathComponent }
 
