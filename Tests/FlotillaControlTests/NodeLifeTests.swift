@@ -259,6 +259,17 @@ import Testing
         }
     }
 
+    @Test func `the status shows a failing snapshot and its cause`() async throws {
+        try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
+            fleet.change("kv") { $0.snapshotFaults[$0.members[1]] = "snapshots are failing: too deep" }
+            let status = await fleet.run("node", "status", "n2")
+            #expect(
+                status.output.hasSuffix("\t1 failing snapshot\n  kv@n2\tsnapshots are failing: too deep\n"), "\(status)"
+            )
+            #expect(status.errors.contains("snapshots of these clusters are failing"))
+        }
+    }
+
     @Test func `a member that lacks few entries, and does not get them, is behind`() async throws {
         try await PretendedFleet.with(3, ["kv": [1, 2, 3]]) { fleet in
             fleet.change("kv") { $0.behind[$0.members[1]] = 40 }

@@ -17,6 +17,8 @@ final class PretendedFleet: Sendable {
         var missing: Set<NodeName> = []
         /// The states of members that neither lead nor follow.
         var states: [NodeName: String] = [:]
+        /// The notes of members whose snapshots are failing.
+        var snapshotFaults: [NodeName: String] = [:]
         /// Nodes whose disks are full.
         var full: Set<NodeName> = []
         /// Nodes whose members take themselves for the only voter.
@@ -198,12 +200,13 @@ final class PretendedFleet: Sendable {
             machine: "kv",
             state: cluster.states[node] ?? (cluster.leader == node ? "leader" : "follower"),
             leader: down.contains(cluster.leader) ? nil : ServerID(cluster: cluster.name, node: cluster.leader),
-            note: "",
+            note: cluster.snapshotFaults[node] ?? "",
             values: [
                 NamedValue("voters", cluster.alone.contains(node) ? 1 : UInt64(cluster.members.count)),
                 NamedValue("commit_index", 10_000),
                 NamedValue("last_index", 10_000), NamedValue("durable_index", 10_000 - (cluster.behind[node] ?? 0)),
                 NamedValue("applied_index", 10_001),
+                NamedValue("snapshot_failing", cluster.snapshotFaults[node] == nil ? 0 : 1),
             ])
     }
 

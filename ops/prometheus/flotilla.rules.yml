@@ -60,6 +60,16 @@ groups:
           description: >-
             Within the last hour, members applied the same commands but produced different results. The cause is faulty
             RAM or a state machine that is not deterministic. The nodes' logs name the cluster and the members.
+      - alert: FlotillaSnapshotFailing
+        expr: flotilla_failing_snapshots > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          runbook: docs/runbook.md#flotillasnapshotfailing
+          summary: "{{ $value }} members on {{ $labels.node }} cannot write a snapshot"
+          description: >-
+            For 5 minutes, snapshots have failed, so Raft logs are growing and the archiver receives no new snapshots.
+            `flotilla node status {{ $labels.node }}` shows the cause.
       - alert: FlotillaServerLost
         expr: flotilla_lost_servers > 0
         for: 5m

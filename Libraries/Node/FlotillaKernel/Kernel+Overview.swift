@@ -58,6 +58,7 @@ extension Kernel {
             NamedValue("servers", UInt64(servers.runningCount)),
             NamedValue("stopped_servers", UInt64(stopped.all.count)),
             NamedValue("lost_servers", UInt64(lost.values.count { !$0.isCatalogue })),
+            NamedValue("failing_snapshots", UInt64(servers.count { $0.storage.snapshotRetry.fault != nil })),
             NamedValue("deletions", UInt64(deletions.count)),
             NamedValue("duplicate_names", UInt64(duplicateNames)),
             NamedValue("format_level", UInt64(ownRow.level.rawValue)),
@@ -115,8 +116,10 @@ extension Kernel {
     /// What is wrong with a server, or with other members of its cluster as far as it knows.
     private func note(on server: HostedServer) -> String {
         if let trouble = server.failure?.description ?? knownDifference(of: server)?.description { return trouble }
-        return shortage(of: server).map { "short: \($0)" } ?? obstacleToHealing(of: server).map { "blocked: \($0)" }
-            ?? ""
+        let members =
+            shortage(of: server).map { "short: \($0)" } ?? obstacleToHealing(of: server).map { "blocked: \($0)" }
+        let snapshots = server.storage.snapshotRetry.fault.map { "snapshots are failing: \($0)" }
+        return [members, snapshots].compactMap { $0 }.joined(separator: "; ")
     }
 
     private func state(of server: HostedServer) -> String {
@@ -154,6 +157,7 @@ extension Kernel {
             NamedValue("first_index", server.core.logTerms.baseIndex.next.rawValue),
             NamedValue("snapshot_index", server.storage.floor?.index.rawValue ?? 0),
             NamedValue("snapshot_bytes", server.storage.floor?.bytes ?? 0),
+            NamedValue("snapshot_failing", server.storage.snapshotRetry.fault == nil ? 0 : 1),
             NamedValue("live_indexes", UInt64(server.storage.floor?.liveCount ?? 0)),
             NamedValue("checkpoint_index", server.storage.snapshots.checkpoints.last?.index.rawValue ?? 0),
             NamedValue("segments", UInt64(server.storage.segments.segments.count)),

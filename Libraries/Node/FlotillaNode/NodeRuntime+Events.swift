@@ -37,7 +37,7 @@ extension NodeRuntime {
         case .serverStopped(let server): logger.info("\(server) stopped")
         case .serverDeleted(let server, let cluster): logger.info("\(server) of cluster \(cluster) deleted")
         case .dataKept(let server, let path, let days):
-            logger.info("what \(server) had is kept in \(path) for \(days) days, where there is room")
+            logger.info("the data of \(server) is kept in \(path) for \(days) days, unless disk space runs low")
         case .dataNotKept(let server, let reason): logger.warning("the files of \(server) were not kept: \(reason)")
         case .serverLost(let uid, let server, let reason):
             logger.error(
@@ -111,7 +111,7 @@ extension NodeRuntime {
         case .memberRefused(let cluster, let node, let reason):
             logger.warning("the member of \(cluster) on node \(node) can not be started: \(reason)")
         case .snapshotFailed(let server, let reason):
-            logger.error("no snapshot of \(server) can be taken, so its log is not cut: \(reason)")
+            logger.error("the snapshot of \(server) failed, and its Raft log grows until a retry succeeds: \(reason)")
         case .dataDiskFull(let reason):
             logger.warning("the data directory has no room for segments and snapshots, which is tried again: \(reason)")
         case .logNotKept(let server, let index, let members):

@@ -63,7 +63,7 @@ struct FleetCluster: Sendable {
     var hasTrouble: Bool {
         leader == nil || servers.contains { $0.server.state == "halted" || $0.server.state == "lost" }
             || servers.contains { $0.server["members_differ"] == 1 } || missingCount > 0 || shortage != nil
-            || isFull
+            || isFull || servers.contains { $0.server["snapshot_failing"] == 1 }
     }
 
     /// Whether its machine refuses to grow, since it has reached a limit of its own.

@@ -150,6 +150,7 @@ extension FleetView.Node {
         if halted > 0 { problems.append("\(halted) halted") }
         if let lost = overview["lost_servers"], lost > 0 { problems.append("\(lost) damaged") }
         if let names = overview["duplicate_names"], names > 0 { problems.append("\(names) with a duplicate name") }
+        if let count = overview["failing_snapshots"], count > 0 { problems.append("\(count) with failing snapshots") }
         let differing = overview.servers.count { $0["members_differ"] == 1 }
         if differing > 0 { problems.append("\(differing) with members that differ") }
         for peer in overview.peers {

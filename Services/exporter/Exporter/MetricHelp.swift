@@ -10,6 +10,7 @@ enum MetricHelp {
         "servers": "Servers that run on the node.",
         "stopped_servers": "Servers of the node that were stopped.",
         "lost_servers": "Servers of the node whose files were found damaged.",
+        "failing_snapshots": "Members whose last attempt to write a snapshot failed.",
         "duplicate_names": "Names of the node's clusters that another cluster has too.",
         "format_level":
             "What entries and snapshots may contain. Earlier releases refuse a data directory above level 0.",
@@ -141,6 +142,7 @@ enum MetricHelp {
         "tree_triggers": "Triggers of a tree.",
         "tree_trigger_lag_revisions": "How far the slowest trigger of a tree is behind.",
         "tree_compacted_triggers": "Triggers that have fallen behind the history of their tree.",
+        "snapshot_failing": "Whether the last attempt to write a snapshot failed.",
         "members_differ": "Whether members of the cluster have come to different results.",
     ]
 }

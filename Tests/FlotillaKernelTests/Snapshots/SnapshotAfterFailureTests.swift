@@ -5,7 +5,7 @@ import Testing
 @testable import FlotillaKernel
 @testable import FlotillaStorage
 
-/// A machine has failed to write a snapshot, so its server takes no more. Then the server gets another machine.
+/// A machine has failed to write a snapshot, and its server then gets another machine.
 @Suite struct SnapshotAfterFailureTests {
     /// The snapshot fails before the server is stopped, or after that.
     @Test(arguments: [false, true]) func `a restarted server takes snapshots again`(isStopped: Bool) throws {
@@ -50,7 +50,7 @@ import Testing
         let server = try #require(fleet.server("c", on: behind))
         await files.run(milliseconds: 500)
         for other in 1...3 where other != behind { fleet.cut(fleet[behind], fleet[other]) }
-        server.storage.canSnapshot = false
+        server.suspendSnapshots()
         for number in 0..<5 { #expect(await files.put("k\(number)", "value")) }
         for other in 1...3 where other != behind { await files.snapshot(on: other) }
         fleet.heal()

@@ -24,7 +24,7 @@ import Testing
         _ = server.storage.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
         server.storage.flushed = 6
         // A snapshot would not help: the value is live, or the last snapshot has all that was applied.
-        server.storage.canSnapshot = false
+        server.suspendSnapshots()
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         if givesWay { fleet.cut(node, third) }

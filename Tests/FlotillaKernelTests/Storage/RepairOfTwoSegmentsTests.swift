@@ -25,7 +25,7 @@ import Testing
         _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...3))
         _ = server.storage.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
         server.storage.flushed = 6
-        server.storage.canSnapshot = false
+        server.suspendSnapshots()
         for number in 1...3 {
             let other = try #require(fleet.server("c", on: number))
             other.table.release(through: number == leader ? 3 : other.applied)

@@ -162,7 +162,7 @@ import Testing
     }
 
     @Test func `if no member has the entry and no snapshot helps, the server has itself replaced`() throws {
-        server.storage.canSnapshot = false
+        server.suspendSnapshots()
         for number in 1...3 {
             let other = try #require(fleet.server("c", on: number))
             if other !== server { other.table.release(through: other.applied) }

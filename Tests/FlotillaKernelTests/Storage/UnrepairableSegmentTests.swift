@@ -21,7 +21,7 @@ import Testing
         _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...3))
         _ = server.storage.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
         server.storage.flushed = 6
-        server.storage.canSnapshot = false
+        server.suspendSnapshots()
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         for _ in 0..<300 where !server.isDeleted {

@@ -308,7 +308,7 @@ extension Kernel {
         server.counters = standIn.counters
         server.leftBehind = standIn.leftBehind
         // The last snapshot may have failed before the stop or after it. This machine is a new one.
-        server.storage.canSnapshot = true
+        server.storage.snapshotRetry.reset()
         if let failure { halt(server, failure, isLocal: true) }
         restoreFromSnapshot(server)
         for peer in server.sharingPeers where peer.isUp { exchangeLeaderships(with: peer) }

@@ -49,14 +49,13 @@ extension Kernel {
         server.storage.isInstalling = false
         server.storage.isWritingSnapshot = false
         server.storage.flushed = max(server.storage.flushed, file.index)
+        if file.index >= server.applied { server.storage.snapshotRetry.reset() }
         if file.index > server.applied {
             let old = server.machine
             setMachine(machine, of: server)
             server.applied = file.index
             server.appliedTerm = file.term
             server.machineVersion = metadata.machineVersion
-            // This state has been written before, by another member.
-            server.storage.canSnapshot = true
             if server.failure == nil, server.hasMachine { notifyInstalled(server, replacing: old) }
             if metadata.time > server.logClock.newestEntry { server.logClock.follow(metadata.time, at: now) }
             startCountingBytes(of: server)

@@ -15,18 +15,19 @@ extension Kernel {
     /// log, or a client waits for one.
     func takeSnapshotIfDue(of server: HostedServer) {
         if server.isPlain, server.bytesSinceSnapshot < server.snapshotDistance { return }
-        guard !server.storage.isWritingSnapshot, server.hasMachine, server.storage.canSnapshot,
-            server.failure == nil, !server.storage.waitsForDiskSpace, server.ending == nil,
+        guard !server.storage.isWritingSnapshot, server.hasMachine, server.failure == nil, server.ending == nil,
             server.applied != server.core.endIndex
         else { return }
         // If a written snapshot covers what a client waits for, it gets its response when the record of that snapshot
         // is durable. No other snapshot is needed.
         let newest = server.storage.snapshots.newestIndex
+        let isRequested = server.snapshotWaiters.contains { $0 > newest }
+        guard server.storage.snapshotRetry.allowsAttempt(isRequested: isRequested) else { return }
         if bytesToSnapshot(of: server) <= 0 || server.storage.isSnapshotDamaged {
             takeSnapshot(of: server, .snapshot)
         } else if isCursorFarEnough(server) {
             if !promoteCheckpoint(of: server) { takeSnapshot(of: server, .snapshot) }
-        } else if server.snapshotWaiters.contains(where: { $0 > newest }) {
+        } else if isRequested {
             takeSnapshot(of: server, .snapshot)
         } else if server.storage.wantsCheckpoint, isFarFromCheckpoint(server) {
             takeSnapshot(of: server, .checkpoint)
@@ -106,20 +107,36 @@ extension Kernel {
     /// A client wants a snapshot now.
     func takeSnapshot(of server: HostedServer, for ticket: RequestTicket) {
         if let failure = server.failure { return respond(.error(halted(server, failure)), to: ticket) }
-        guard server.storage.canSnapshot else { return respond(.error(cannotSnapshot(server)), to: ticket) }
         guard server.applied > server.storage.floor?.index ?? .zero else { return respond(.done, to: ticket) }
         wait(ticket, for: server.applied, in: &server.snapshotWaiters)
         markDirty(server)
     }
 
-    private func cannotSnapshot(_ server: HostedServer) -> FlotillaError {
-        FlotillaError(.unsupported, "the state machine of \(server.creation.id) does not support snapshots")
+    // MARK: Failures
+
+    /// Schedules another attempt, and tells the waiting clients if the state machine is the cause.
+    func snapshotFailed(_ cause: SnapshotRetry.Cause, at index: LogIndex, for server: HostedServer) {
+        server.storage.snapshotRetry.recordFailure(cause, at: now)
+        takeSnapshotSoon(of: server)
+        let message: String
+        switch cause {
+        case .diskFull:
+            retryWritesAt = now + .seconds(1)
+            return
+        case .unsupported: message = "the state machine of \(server.creation.id) does not support snapshots"
+        case .machine(let reason): message = "the snapshot of \(server.creation.id) failed: \(reason)"
+        }
+        // A request for a later state gets its own attempt, because that state may be valid.
+        let written = server.storage.snapshots.newestIndex
+        let refused = server.snapshotWaiters.take { $0.awaited > written && $0.awaited <= index }
+        respond(.error(FlotillaError(.unsupported, message)), to: refused)
     }
 
-    /// The machine has failed to write a snapshot, or does not support them.
-    func giveUpSnapshots(of server: HostedServer) {
-        server.storage.canSnapshot = false
-        respond(.error(cannotSnapshot(server)), to: server.snapshotWaiters.takeAll())
+    /// Called once a second.
+    func retrySnapshotIfDue(of server: HostedServer) {
+        guard server.storage.snapshotRetry.isDue(at: now) else { return }
+        server.storage.snapshotRetry.endPause()
+        markDirty(server)
     }
 
     // MARK: How
@@ -138,7 +155,11 @@ extension Kernel {
             startCountingBytes(of: server)
             return promote(checkpoint, of: server)
         }
-        guard let frozen = server.machine.freeze() else { return giveUpSnapshots(of: server) }
+        guard let frozen = server.machine.freeze() else {
+            let cause: SnapshotRetry.Cause =
+                newest == .zero ? .unsupported : .machine(reason: "the state machine's snapshot() returned nil")
+            return snapshotFailed(cause, at: index, for: server)
+        }
         let sessions = server.machine.sessions
         measureStateAndSnapshot(of: server)
         room.states.snapshotBegan(of: server.slot)
@@ -153,7 +174,7 @@ extension Kernel {
         let order = SnapshotOrder(
             metadata: metadata, kind: kind, salt: random.next(), sessions: { sessions.encodedPieces() },
             pieces: frozen.next, live: frozen.liveIndexes)
-        start(.snapshot(order), of: server.uid, .snapshot)
+        start(.snapshot(order), of: server.uid, .snapshot(index))
     }
 
     /// The time of the last entry that was applied. If it is not in memory any more, the time of the last entry of the
@@ -180,7 +201,7 @@ extension Kernel {
 
     private func promote(_ checkpoint: SnapshotFile, of server: HostedServer) {
         server.storage.isWritingSnapshot = true
-        start(.promote(checkpoint), of: server.uid, .snapshot)
+        start(.promote(checkpoint), of: server.uid, .snapshot(checkpoint.index))
     }
 
     /// A snapshot or checkpoint is durable. The log is compacted only when the record of the snapshot is durable too.
@@ -188,6 +209,7 @@ extension Kernel {
         server.storage.isWritingSnapshot = false
         server.storage.snapshots.remove(server.storage.snapshots.checkpoints.filter { $0.index == file.index })
         server.storage.snapshots.insert(file)
+        server.storage.snapshotRetry.reset()
         server.counters.snapshotsWritten += 1
         if file.kind == .snapshot {
             forgetEarlierSizes(of: server)

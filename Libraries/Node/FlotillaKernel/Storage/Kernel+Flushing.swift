@@ -43,7 +43,7 @@ extension Kernel {
     /// - Parameter bytes: what it is expected to write into each log file.
     func isSnapshotNear(_ server: HostedServer, writing bytes: Int) -> Bool {
         let storage = server.storage
-        guard server.hasMachine, storage.canSnapshot, !storage.waitsForDiskSpace, server.failure == nil,
+        guard server.hasMachine, storage.canSnapshot, !storage.snapshotRetry.waitsForDiskSpace, server.failure == nil,
             server.ending == nil, !walStatus.limitReached
         else { return false }
         // Older files that only others need, such as a quiet catalogue, are emptied without a flush of this server.
@@ -78,8 +78,8 @@ extension Kernel {
         retryWritesAt = nil
         repeatLastFlushes()
         for server in servers {
-            if server.storage.waitsForDiskSpace {
-                server.storage.waitsForDiskSpace = false
+            if server.storage.snapshotRetry.waitsForDiskSpace {
+                server.storage.snapshotRetry.endPause()
                 markDirty(server)
             }
             retryRemoval(of: server)

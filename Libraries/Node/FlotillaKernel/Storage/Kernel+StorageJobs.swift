@@ -137,15 +137,16 @@ extension Kernel {
             } else {
                 endNode(because: error)
             }
-        case .snapshot:
+        case .snapshot(let index):
             server.storage.isWritingSnapshot = false
             if error.code == .machine {
-                output.events.append(.snapshotFailed(server.creation.id, error.message))
-                giveUpSnapshots(of: server)
+                // Only the first of consecutive failures is logged. The overview shows the latest reason.
+                if server.storage.canSnapshot || server.storage.snapshotRetry.fault == nil {
+                    output.events.append(.snapshotFailed(server.creation.id, error.message))
+                }
+                snapshotFailed(.machine(reason: String(error.message.prefix(1_000))), at: index, for: server)
             } else if isOutOfSpace {
-                takeSnapshotSoon(of: server)
-                server.storage.waitsForDiskSpace = true
-                retryWritesAt = now + .seconds(1)
+                snapshotFailed(.diskFull, at: index, for: server)
             } else {
                 endNode(because: error)
             }

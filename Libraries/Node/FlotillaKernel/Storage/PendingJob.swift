@@ -11,7 +11,8 @@ enum PendingJob {
     case replay(SegmentedEntry)
     /// A read for queries.
     case lookUp([WaitingEntryRead], [SegmentedEntry])
-    case snapshot
+    /// Writes a snapshot or checkpoint of the state at an index.
+    case snapshot(LogIndex)
     case sumUp(MemberDigest)
     /// The metadata is that of a snapshot from another member; `nil` for an own one.
     case restore(MachineRestorer, SnapshotFile, SnapshotMetadata?, RestoreRoom.Claim?)

@@ -87,10 +87,7 @@ package struct ServerStorage {
     var cursor = LogIndex.zero
     /// Whether the machine has asked for a checkpoint.
     var wantsCheckpoint = false
-    /// Whether the last snapshot failed because the disk was full.
-    var waitsForDiskSpace = false
-    /// Whether the machine can write snapshots: it supports them, and none has failed because of it.
-    var canSnapshot = true
+    var snapshotRetry = SnapshotRetry()
 
     /// The snapshot that is being received.
     @Indirect package internal(set) var incoming: IncomingTransfer?
@@ -118,6 +115,9 @@ package struct ServerStorage {
         floor = snapshots.newestSnapshot
         self.flushed = flushed
     }
+
+    /// Whether the state machine can be expected to write the next snapshot.
+    var canSnapshot: Bool { !snapshotRetry.isBlockedByMachine }
 
     /// Whether a snapshot is being received, sent or read by a client, or something is still kept for that.
     var isTransferring: Bool { incoming != nil || mustReleaseSent || !outgoing.isEmpty || !archiveReads.isEmpty }
@@ -169,7 +169,7 @@ extension ServerStorage {
         stopped.nextRepair = nil
         // No job works on the repair, or the server would not stop. The next read finds the damage again.
         stopped.repair = nil
-        stopped.waitsForDiskSpace = false
+        stopped.snapshotRetry.reset()
         stopped.incoming = nil
         stopped.outgoing = [:]
         stopped.archiveReads = [:]

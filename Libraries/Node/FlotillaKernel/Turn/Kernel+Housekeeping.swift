@@ -106,6 +106,7 @@ extension Kernel {
             if isBusy { measureStateAndSnapshot(of: server) }
             releaseReadEntries(of: server)
             checkDiskUse(of: server)
+            retrySnapshotIfDue(of: server)
             if !server.isDirty, !isBusy, !server.needsVisits { sweep.markIdle(slot) }
         }
     }

@@ -71,7 +71,7 @@ extension HostedServer {
     /// Whether the server must be visited once a second though nothing happens to it.
     var needsVisits: Bool {
         core.role == .leader || !hasMachine || machine.hasAux || !sessions.links.isEmpty || !sessions.waiters.isEmpty
-            || !postponedReads.isEmpty || storage.round != nil
+            || !postponedReads.isEmpty || storage.round != nil || storage.snapshotRetry.fault != nil
     }
 
     /// Whether the server has applied more than the log of the node says.

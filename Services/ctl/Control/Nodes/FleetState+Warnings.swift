@@ -13,6 +13,11 @@ extension FleetState {
         if reasons.count > 10 {
             warnings.append("\(short.count) clusters are under-replicated or blocked in total (flotilla cluster list)")
         }
+        let failing = clusters.filter { $0.servers.values.contains { $0["snapshot_failing"] == 1 } }.map(\.name)
+        if !failing.isEmpty {
+            warnings.append(
+                "snapshots of these clusters are failing (flotilla node status NODE shows why): \(names(failing))")
+        }
         let full = nodes.filter { $0["growth_refused"] == 1 }.map(\.node.name)
         if !full.isEmpty {
             warnings.append(

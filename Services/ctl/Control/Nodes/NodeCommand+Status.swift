@@ -18,6 +18,7 @@ extension NodeCommand {
                 lastResort: Its members become leader only if no other member can.
                 candidate: Its data directory is not the one that the fleet expects.
                 N short: The node is the leader of N under-replicated clusters.
+                N failing snapshots: N members cannot write a snapshot.
 
                 If you specify a node, the command also lists each of its members that is missing, lagging or not \
                 working, with the member's state or progress.
@@ -81,6 +82,8 @@ struct NodeStatus: Encodable {
     var candidate: Bool
     /// How many of the clusters that it leads have too few voters.
     var short: Int
+    /// How many of the node's members failed to write their last snapshot.
+    var failing_snapshots: Int
     var zone: String?
     /// `active`, `leaving` or `empty`.
     var mark: String
@@ -99,6 +102,7 @@ struct NodeStatus: Encodable {
         let notes = [
             mark == "active" ? nil : mark, willingness == "willing" ? nil : willingness, candidate ? "candidate" : nil,
             short > 0 ? "\(short) short" : nil,
+            failing_snapshots > 0 ? failing_snapshots.counted("failing snapshot") : nil,
         ].compactMap { $0 }
         return
             ([
@@ -153,6 +157,7 @@ struct NodeStatus: Encodable {
         seen_by_peers = state.nodes.contains { $0.peers.contains { $0.name == name && $0.isUp } }
         candidate = overview.map(state.isCandidate) ?? false
         short = overview?.servers.count { $0["short"] == 1 } ?? 0
+        failing_snapshots = overview?.servers.count { $0["snapshot_failing"] == 1 } ?? 0
         address = (overview?.node.address ?? state.silent.first { $0.name == name }?.address)?.description
         zone = state.zone(of: name).flatMap { $0.isEmpty ? nil : $0 }
         mark = "\(state.mark(of: name))"
@@ -176,7 +181,9 @@ struct NodeStatus: Encodable {
         let isCatchingUp = server.state == "promotable"
         if isCatchingUp || follows(server) {
             let isSlow = durable < earlierEnds[server.uid] ?? 0
-            guard let end, let behind, isCatchingUp || isSlow || behind > toleratedLag else { return nil }
+            guard let end, let behind, isCatchingUp || isSlow || behind > toleratedLag else {
+                return server["snapshot_failing"] == 1 ? Member(id: id, trouble: server.note) : nil
+            }
             return Member(
                 id: id, trouble: "\(isCatchingUp ? "being repaired: " : "")has \(durable) of \(end) entries",
                 behind: behind)

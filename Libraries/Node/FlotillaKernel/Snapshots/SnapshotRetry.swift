@@ -1,0 +1,56 @@
+import FlotillaConsensus
+
+/// Records why a server's last snapshot failed, and decides when the server tries again.
+///
+/// No failure is permanent, because a later command may remove the value that could not be encoded. Each attempt may
+/// encode the whole state, so the pause between attempts doubles from 1 to 256 seconds.
+struct SnapshotRetry {
+    enum Cause: Equatable {
+        /// The state machine has never provided a snapshot. That is allowed, and is not reported as a fault.
+        case unsupported
+        /// The state machine could not encode its state.
+        case machine(reason: String)
+        /// The pause lasts until the node retries all of its failed writes.
+        case diskFull
+    }
+
+    private struct Failure {
+        var cause: Cause
+        var attempts: Int
+        /// `nil` once the next attempt may start.
+        var pauseEnd: Instant?
+    }
+
+    @Indirect private var failure: Failure?
+
+    /// Why snapshots are failing, for operators; `nil` if there is no fault.
+    var fault: String? {
+        switch failure?.cause {
+        case .machine(let reason): reason
+        case .diskFull: "the disk is full"
+        case .unsupported, nil: nil
+        }
+    }
+
+    /// Whether the state machine caused the last failure. Other work must then not wait for a snapshot.
+    var isBlockedByMachine: Bool { failure.map { $0.cause != .diskFull } ?? false }
+
+    var waitsForDiskSpace: Bool { failure?.cause == .diskFull && failure?.pauseEnd != nil }
+
+    /// - Parameter isRequested: whether a client waits for the snapshot. A request waits only for disk space.
+    func allowsAttempt(isRequested: Bool) -> Bool { failure?.pauseEnd == nil || isRequested && !waitsForDiskSpace }
+
+    /// Whether the pause after a failure of the state machine has elapsed.
+    func isDue(at now: Instant) -> Bool { isBlockedByMachine && failure?.pauseEnd.map { $0 <= now } == true }
+
+    mutating func recordFailure(_ cause: Cause, at now: Instant) {
+        let attempts = isBlockedByMachine ? failure?.attempts ?? 0 : 0
+        failure = Failure(cause: cause, attempts: attempts + 1, pauseEnd: now + .seconds(1 << min(attempts, 8)))
+    }
+
+    /// Allows the next attempt. The fault remains until a snapshot succeeds.
+    mutating func endPause() { failure?.pauseEnd = nil }
+
+    /// Forgets the failure, because a snapshot has succeeded or the state machine was replaced.
+    mutating func reset() { failure = nil }
+}
