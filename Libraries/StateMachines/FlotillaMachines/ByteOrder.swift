@@ -1,6 +1,7 @@
 /// Compares bytes like `memcmp`, eight at a time. Keys are short, so a function call would cost more than the work.
 enum ByteOrder {
-    /// Negative, zero or positive as `left` comes before, equals or comes after `right`.
+    /// Returns a negative number if `left` sorts before `right`, zero if both are equal, and otherwise a positive
+    /// number.
     @inline(__always)
     static func compare(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Int {
         let common = min(left.count, right.count)
@@ -29,7 +30,8 @@ enum ByteOrder {
         return (0..<most).first { left[$0] != right[$0] } ?? most
     }
 
-    /// Eight bytes from `start` on, as a number with the same order. Bytes after the end count as zero.
+    /// Returns the eight bytes at `start` as a big-endian integer, so that comparing integers compares the bytes.
+    /// Missing bytes at the end are treated as zero.
     @inline(__always)
     static func head(of bytes: UnsafeRawBufferPointer, from start: Int) -> UInt64 {
         if start + 8 <= bytes.count {

@@ -2,22 +2,24 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// A single number. It does almost nothing, so benchmarks use it to measure everything else.
+/// A state machine that stores a single 64-bit integer.
+///
+/// A counter does almost no work, so benchmarks use it to measure the rest of the system.
 public struct Counter: StateMachine {
-    /// Adds to the number.
+    /// A command that adds an amount to the counter.
     public struct Command: WireCodable, Equatable {
-        /// The amount to add. The number wraps around on overflow.
+        /// The amount to add, which may be negative. The counter wraps around on overflow.
         public var amount: Int64
-        /// Ignored bytes, which make a command as long as a benchmark needs it.
+        /// Padding that the counter ignores. Benchmarks use the padding to control the size of a command.
         public var annotation: ByteBuffer
 
-        /// A command with these parts.
+        /// Creates a command that adds `amount` to the counter.
         public init(amount: Int64, annotation: ByteBuffer = ByteBuffer()) {
             self.amount = amount
             self.annotation = annotation
         }
 
-        /// 8 bytes of amount, then the annotation.
+        /// Writes the amount (8 bytes), followed by the annotation.
         public func encode(into buffer: inout ByteBuffer) {
             buffer.writeLittle(amount)
             buffer.writeImmutableBuffer(annotation)
@@ -29,18 +31,19 @@ public struct Counter: StateMachine {
         }
     }
 
+    /// The name under which nodes register this state machine: `counter`.
     public static var registryName: String { "counter" }
     public static var hasComparableSnapshots: Bool { true }
 
     private var value: Int64 = 0
 
-    /// A counter at zero.
+    /// Creates a counter with the value zero.
     public init() {}
 
-    /// A counter at zero. The settings are ignored.
+    /// Creates a counter with the value zero, ignoring the cluster's settings.
     public init(configuration: MachineConfiguration) {}
 
-    /// Adds, and returns the new number.
+    /// Adds the command's amount to the counter and returns the new value.
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Int64 {
         value &+= command.amount
         return value
@@ -48,7 +51,7 @@ public struct Counter: StateMachine {
 
     public static func recognizesEncoded(_ command: UnsafeRawBufferPointer) -> Bool { command.count >= 8 }
 
-    /// Does the same as `apply` without reading the annotation.
+    /// Applies an encoded command without decoding its annotation.
     public mutating func applyEncoded(
         _ command: UnsafeRawBufferPointer, at context: ApplyContext, effects: inout Effects
     ) -> Int64? {
@@ -57,10 +60,10 @@ public struct Counter: StateMachine {
         return value
     }
 
-    /// Returns the number.
+    /// Returns the counter's current value.
     public func answer(_ query: Nothing, at context: QueryContext) -> Int64 { value }
 
-    /// The number as the only piece.
+    /// Returns a snapshot that contains the counter's value in a single chunk.
     public func snapshot() -> StateSnapshot? { StateSnapshot(of: value) }
 
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) { value = try Int64(wholePiece: piece) }

@@ -1,6 +1,6 @@
 import FlotillaWire
 
-/// Where the log has the value of a key.
+/// The location of a key's value in the Raft log.
 struct ValuePlace: Sendable, Equatable {
     /// The index of the command that put the value.
     var index: LogIndex
@@ -8,7 +8,7 @@ struct ValuePlace: Sendable, Equatable {
     var length: UInt32
 }
 
-/// A key, and where its value is.
+/// A key and the location of its value.
 struct KeyPair: Sendable {
     var key: KeyBytes
     var place: ValuePlace
@@ -17,12 +17,12 @@ struct KeyPair: Sendable {
     var byteCount: Int { key.count + Int(place.length) }
 }
 
-/// The bytes of a key, immutable and in one piece of memory. A new key costs one allocation and a new value none.
-/// Copying a tree node retains one reference for each key.
+/// The immutable bytes of a key, stored in a single allocation. Inserting a key allocates once, and updating its value
+/// does not allocate. Copying a tree node retains one reference for each key.
 ///
-/// Unchecked, because nothing writes to the memory after `init`, so any thread may read it.
+/// `@unchecked Sendable` is safe because the memory is never modified after `init`.
 struct KeyBytes: @unchecked Sendable {
-    /// The header is the length.
+    /// The key's bytes. The buffer's header stores their count.
     private let memory: ManagedBuffer<Int, UInt8>
 
     /// Copies a key.

@@ -2,11 +2,11 @@ import FlotillaWire
 
 /// The sorted keys of one tree node, laid out for searches with few cache misses.
 ///
-/// Each key has eight of its bytes beside it: those after the prefix that all keys of the row share. They decide most
-/// comparisons, so the key's own memory is seldom read.
+/// Each slot stores the *head* of its key inline: the eight bytes after the prefix that all keys of the row share. The
+/// heads decide most comparisons, so a search seldom reads a key's own allocation.
 struct KeyRow: Sendable {
     fileprivate struct Slot {
-        /// Eight bytes of the key from `shared` on, as a number. Bytes after the end of the key count as zero.
+        /// The eight bytes of the key at offset `shared`, as a big-endian integer padded with zeros.
         var head: UInt64
         var key: KeyBytes
     }
@@ -14,9 +14,10 @@ struct KeyRow: Sendable {
     private var slots: [Slot] = []
     /// All keys share a prefix of at least this length.
     private var shared = 0
-    /// The first 16 bytes of that prefix, as heads.
+    /// The first 16 bytes of the shared prefix, as two big-endian integers.
     private var prefix: (UInt64, UInt64) = (0, 0)
-    /// Whether `prefix` and the heads are the whole keys, so that finding a key reads no other key's memory.
+    /// Whether `prefix` and the heads represent every key completely. If so, an exact lookup does not need to read the
+    /// allocations of the stored keys.
     private var areKeysShort = false
 
     /// An empty row.
@@ -31,7 +32,7 @@ struct KeyRow: Sendable {
     /// The number of keys.
     var count: Int { slots.count }
 
-    /// The memory that a search needs, if the row is short.
+    /// The memory to prefetch before searching a short row.
     var memory: MemoryRange { MemoryRange(of: slots) }
 
     /// The key at a position.
@@ -58,7 +59,8 @@ struct KeyRow: Sendable {
         return low < slots.count && slots[low].head == head ? low : nil
     }
 
-    /// Whether a prefix of 16 bytes and a head can hold a key. A zero at its end would look like no byte at all.
+    /// Returns whether `prefix` and one head can represent `key` completely. A head cannot represent a trailing zero
+    /// byte, which is indistinguishable from padding.
     private func isShort(_ key: UnsafeRawBufferPointer) -> Bool {
         shared <= 16 && (key.count == shared || key.count > shared && key.count <= shared + 8 && key.last != 0)
     }
@@ -68,7 +70,7 @@ struct KeyRow: Sendable {
         return (ByteOrder.head(of: bytes, from: 0), ByteOrder.head(of: bytes, from: 8))
     }
 
-    /// The first position whose key is not below `key`, and whether it is equal.
+    /// Returns the position of the first key that is greater than or equal to `key`, and whether the keys are equal.
     func position(of key: UnsafeRawBufferPointer) -> (position: Int, found: Bool) {
         guard let first = slots.first else { return (0, false) }
         let beginning = first.key.withBytes { first in
@@ -80,7 +82,8 @@ struct KeyRow: Sendable {
         return search(key)
     }
 
-    /// Like `position(of:)`, for a key with the shared prefix. For any other key only `found` has a meaning.
+    /// Searches like `position(of:)`, but assumes that `key` has the shared prefix. For any other key, only `found` is
+    /// meaningful.
     private func search(_ key: UnsafeRawBufferPointer) -> (position: Int, found: Bool) {
         let head = ByteOrder.head(of: key, from: shared)
         var low = 0
@@ -134,7 +137,7 @@ struct KeyRow: Sendable {
 }
 
 extension KeyRow.Slot {
-    /// Negative, zero or positive as the slot's key comes before, equals or comes after `key`, which has this head.
+    /// Compares the slot's key with `key`, whose head is `head`. The result follows the convention of `memcmp`.
     @inline(__always)
     fileprivate func order(_ head: UInt64, _ key: UnsafeRawBufferPointer) -> Int {
         if self.head != head { return self.head < head ? -1 : 1 }

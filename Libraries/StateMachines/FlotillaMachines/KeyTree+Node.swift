@@ -1,23 +1,26 @@
 extension KeyTree {
-    /// A node of the tree. A leaf has the place of a value for each key of its row. An inner node has one key less than
-    /// children, as separators: all keys of child `i` are below separator `i`, and no key of child `i + 1` is. A
-    /// separator shares its memory with the key that it was made from, even if that was removed since.
+    /// A leaf or an inner node of the B+ tree.
     ///
-    /// Unchecked, because a node changes only while exactly one tree refers to it, which `isKnownUniquelyReferenced`
-    /// checks before each change. A shared node is immutable, so any thread may read it.
+    /// A leaf stores the location of a value for each key of its row. The row of an inner node contains one separator
+    /// between each pair of children: all keys of child `i` are less than separator `i`, and all keys of child `i + 1`
+    /// are greater or equal. A separator shares memory with the key that it was created from, even after that key is
+    /// removed.
+    ///
+    /// `@unchecked Sendable` is safe because a node is modified only while exactly one tree refers to it, which
+    /// `isKnownUniquelyReferenced` checks before each change. A shared node is immutable.
     final class Node: @unchecked Sendable {
         private(set) var row: KeyRow
         private(set) var places: [ValuePlace]
         private(set) var children: [Node]
 
-        /// A leaf with these parts.
+        /// Creates a leaf.
         init(row: KeyRow = KeyRow(), places: [ValuePlace] = []) {
             self.row = row
             self.places = places
             children = []
         }
 
-        /// An inner node with these parts.
+        /// Creates an inner node.
         init(row: KeyRow, children: [Node]) {
             self.row = row
             self.children = children
@@ -31,10 +34,11 @@ extension KeyTree {
         }
 
         var isLeaf: Bool { children.isEmpty }
-        /// How full the node is, compared with `capacity` and `minimum`.
+        /// The number of keys of a leaf, or of children of an inner node. `capacity` and `minimum` apply to this
+        /// number.
         var size: Int { isLeaf ? row.count : children.count }
 
-        /// Copies `node` if others refer to it.
+        /// Replaces `node` with a copy if the node is shared.
         private static func makeUnique(_ node: inout Node) {
             if !isKnownUniquelyReferenced(&node) { node = Node(copyOf: node) }
         }
@@ -45,9 +49,9 @@ extension KeyTree {
             return found ? position + 1 : position
         }
 
-        /// Calls `body` for the pairs whose key is not below `start`, in order, until it returns `false`.
+        /// Calls `body` for each pair at or after `start`, in key order, until `body` returns `false`.
         ///
-        /// - Returns: whether `body` never returned `false`.
+        /// - Returns: `false` if `body` stopped the iteration.
         func visit(from start: UnsafeRawBufferPointer, _ body: (KeyPair) -> Bool) -> Bool {
             guard isLeaf else {
                 return children[childPosition(for: start)...].allSatisfy { $0.visit(from: start, body) }
@@ -66,9 +70,9 @@ extension KeyTree {
             var right: Node
         }
 
-        /// Stores the place of a key's value in the tree below `node`.
+        /// Stores the location of a key's value in the subtree rooted at `node`.
         ///
-        /// - Returns: the place that it replaces, and the new right neighbour if the node was split.
+        /// - Returns: The previous location if the key existed, and the new right sibling if the node was split.
         static func put(
             _ place: ValuePlace, for key: UnsafeRawBufferPointer, in node: inout Node
         ) -> (replaced: ValuePlace?, split: Split?) {
@@ -89,7 +93,8 @@ extension KeyTree {
             node.row.insert(KeyBytes(key), at: position)
             node.places.insert(place, at: position)
             guard node.size > KeyTree.capacity else { return (nil, nil) }
-            // Keys that are inserted in ascending order leave full leaves this way, not half-empty ones.
+            // If the new key is the last key, split off only that key. Inserting in ascending order then produces full
+            // leaves instead of half-empty leaves.
             return (nil, node.splitOff(at: position == node.size - 1 ? position : node.size / 2))
         }
 

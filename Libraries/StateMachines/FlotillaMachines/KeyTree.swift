@@ -2,20 +2,20 @@ import FlotillaWire
 
 /// A sorted dictionary with constant-time copies: a copy-on-write B+ tree (Bayer and McCreight 1972; Comer 1979).
 ///
-/// Copying the struct retains one node. The next write copies only the nodes on one path from the root to a leaf. So a
-/// state can be frozen for a snapshot at any moment while commands go on.
+/// Copying the struct retains only the root. The next write copies the nodes on one path from the root to a leaf. A
+/// snapshot can therefore capture the state at any time while commands continue to be applied.
 struct KeyTree: Sendable {
-    /// The most pairs in a leaf, and the most children of an inner node.
+    /// The maximum number of pairs in a leaf, and of children of an inner node.
     static let capacity = 64
-    /// A smaller node, except the root, is merged with a neighbour or refilled from it.
+    /// The size below which a removal merges a node with a sibling or rebalances both. Does not apply to the root.
     static let minimum = capacity / 4
 
     private(set) var root = Node()
     /// The number of keys.
     private(set) var count = 0
-    /// The bytes of all keys and of their values in the log.
+    /// The total size of all keys and values in bytes. The values themselves are stored in the Raft log.
     private(set) var byteCount = 0
-    /// The bytes of all keys.
+    /// The total size of all keys in bytes.
     private(set) var keyByteCount = 0
 
     /// The pair of a key; `nil` if the tree does not have it.
@@ -34,7 +34,7 @@ struct KeyTree: Sendable {
         return node.row.count > 0 ? node.row[node.row.count - 1] : nil
     }
 
-    /// Stores the place of a key's value. Copies the key if it is new.
+    /// Stores the location of a key's value. Copies the key if it is new.
     mutating func put(_ place: ValuePlace, for key: UnsafeRawBufferPointer) {
         let outcome = Node.put(place, for: key, in: &root)
         byteCount += Int(place.length)
@@ -50,9 +50,7 @@ struct KeyTree: Sendable {
         }
     }
 
-    /// Removes a key.
-    ///
-    /// - Returns: whether the tree had it.
+    /// Removes a key and returns whether the key existed.
     mutating func remove(_ key: KeyValue.Key) -> Bool {
         // Checked first, so that a missing key causes no copies of shared nodes.
         guard let removed = pair(for: key) else { return false }
@@ -64,7 +62,7 @@ struct KeyTree: Sendable {
         return true
     }
 
-    /// Calls `body` for the pairs whose key is not below `start`, in order, until it returns `false`.
+    /// Calls `body` for each pair at or after `start`, in key order, until `body` returns `false`.
     func visit(from start: KeyValue.Key, _ body: (KeyPair) -> Bool) {
         start.bytes.withUnsafeBytes { _ = root.visit(from: $0, body) }
     }

@@ -2,12 +2,12 @@ import FlotillaWire
 import NIOCore
 
 extension KeyValue {
-    /// Changes the keys.
+    /// A command that stores or removes a key.
     public enum Command: WireCodable, Equatable {
         /// Stores a value under a key.
         ///
-        /// With `ifIndex`, only if the command at that index has put the current value; with index 0, only if the key
-        /// does not exist. The reply is `stored`, `conflict` or `refused`.
+        /// If `ifIndex` is not `nil`, the put succeeds only if the command at that log index stored the key's current
+        /// value. An index of 0 requires that the key does not exist. The reply is `stored`, `conflict` or `refused`.
         case put(Key, ByteBuffer, ifIndex: LogIndex?)
         /// Removes a key. The reply is `deleted`, `notFound` or `refused`.
         case delete(Key)
@@ -15,16 +15,17 @@ extension KeyValue {
 
     /// The result of a command.
     public enum Reply: WireCodable, Equatable {
-        /// The value is stored. Its index is that of the command.
+        /// The value was stored. The key's index is now the log index of the command.
         case stored
         /// The key existed and was removed.
         case deleted
         /// The key does not exist.
         case notFound
-        /// Nothing was changed: the command at another index has put the current value, or the key does not exist
-        /// (`nil`).
+        /// Nothing was changed because the `ifIndex` condition failed.
+        ///
+        /// `current` is the log index of the command that stored the current value, or `nil` if the key does not exist.
         case conflict(current: LogIndex?)
-        /// Nothing was changed: the key is not allowed. The text says why.
+        /// Nothing was changed because the key is empty or too long. The string describes the reason.
         case refused(String)
     }
 }
@@ -36,8 +37,8 @@ extension KeyValue.Command {
         static let delete: UInt8 = 3
     }
 
-    /// A byte for the kind of command; in a conditional put the expected index (8 bytes); the length of the key (4) and
-    /// the key; in a put the length of the value (4) and the value.
+    /// Writes a tag byte, the expected index (8 bytes, conditional put only), the key, and the value (put only). The
+    /// key and the value each have a 4-byte length prefix.
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .put(let key, let value, ifIndex: nil): buffer.write(Tag.put, key, value)
@@ -63,7 +64,7 @@ extension KeyValue.Command {
 }
 
 extension KeyValue.Command {
-    /// The key and the length of the value in an encoded put without a condition; `nil` for anything else.
+    /// Returns the key and the value's length if `bytes` encodes an unconditional put, and otherwise `nil`.
     static func plainPut(in bytes: UnsafeRawBufferPointer) -> (key: UnsafeRawBufferPointer, valueLength: UInt32)? {
         func length(at offset: Int) -> Int {
             Int(UInt32(littleEndian: bytes.loadUnaligned(fromByteOffset: offset, as: UInt32.self)))
@@ -86,8 +87,8 @@ extension KeyValue.Reply {
         static let refused: UInt8 = 5
     }
 
-    /// A byte for the kind of reply. A conflict adds a byte that says whether the key exists, and the index (8 bytes);
-    /// a refusal adds a text.
+    /// Writes a tag byte. A conflict continues with a byte that indicates whether the key exists, and the index (8
+    /// bytes). A refusal continues with its reason.
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .stored: buffer.writeLittle(Tag.stored)
@@ -136,8 +137,8 @@ extension ByteBuffer {
         }
     }
 
-    /// Appends a byte, a key and a value, each after its length (4 bytes). It does so in one step, since every put
-    /// comes through here.
+    /// Appends a tag byte, then a key and a value with 4-byte length prefixes. Uses a single buffer write because this
+    /// is the hot path for unconditional puts.
     fileprivate mutating func write(_ tag: UInt8, _ key: KeyValue.Key, _ value: ByteBuffer) {
         key.bytes.withUnsafeBytes { key in
             value.withUnsafeReadableBytes { value in
@@ -151,9 +152,9 @@ extension ByteBuffer {
 }
 
 extension UnsafeMutableRawBufferPointer {
-    /// Writes a length (4 bytes) and the bytes at an offset. There must be room.
+    /// Writes `block` with a 4-byte length prefix at `offset`. The buffer must be large enough.
     ///
-    /// - Returns: the offset after them.
+    /// - Returns: The offset after the written bytes.
     fileprivate func storeBlock(_ block: UnsafeRawBufferPointer, at offset: Int) -> Int {
         storeBytes(of: UInt32(block.count).littleEndian, toByteOffset: offset, as: UInt32.self)
         let end = offset + 4 + block.count
@@ -163,7 +164,7 @@ extension UnsafeMutableRawBufferPointer {
 }
 
 extension WireReader {
-    /// Reads a key. It accepts keys that are too long, so that the machine can refuse them with a reason.
+    /// Reads a key. Accepts keys that are too long, so that the state machine can reject them with a reason.
     mutating func key() throws(WireError) -> KeyValue.Key {
         KeyValue.Key(try bytes(limit: Limits.commandBytesMax))
     }

@@ -3,7 +3,7 @@ import FlotillaWire
 import NIOCore
 
 extension KeyValue {
-    /// Answers from the keys if that is enough. Otherwise asks for the commands that have put the values.
+    /// Answers a query from memory, or asks the node to read the log entries that contain the required values.
     public func lookUp(_ query: Query, at context: QueryContext) -> QueryOutcome<Answer> {
         switch query {
         case .get(let key):
@@ -27,9 +27,9 @@ extension KeyValue {
 }
 
 extension KeyPair {
-    /// The key with its value, which shares memory with the command.
+    /// Extracts this key's item from the encoded command that stored the value. The value shares memory with `command`.
     ///
-    /// - Returns: `nil` if this is not the command that has put the value.
+    /// - Returns: `nil` if the command is missing, or is not a put with this key and the expected value length.
     fileprivate func item(in command: ByteBuffer?) -> KeyValue.Item? {
         guard let command else { return nil }
         var reader = WireReader(command)

@@ -2,33 +2,33 @@ import FlotillaWire
 import NIOCore
 
 extension KeyValue {
-    /// Reads the keys.
+    /// A query that reads, lists or counts keys.
     public enum Query: WireCodable, Equatable {
         /// Reads the value of a key. The answer is `item` or `notFound`.
         case get(Key)
-        /// Reads the keys that begin with `prefix` and come after `after`, in order, with their values. The answer is a
-        /// `page`.
+        /// Reads one page of the keys that begin with `prefix` and sort after `after`, in order, with their values.
         ///
-        /// It has at most `limit` keys, or `Limits.listKeys` if `limit` is 0 or higher than that, and at most
-        /// `Limits.listBytes` bytes, unless the first pair alone has more.
+        /// The answer is a `page` of at most `limit` items. A limit that is not between 1 and 1,000 is treated as
+        /// 1,000. A page contains at most 1 MiB of keys and values, unless its first item alone is larger.
         ///
-        /// To read all keys, ask again after the last key of each page until a page says that there are no more. Each
-        /// page is consistent in itself; commands that are applied between two pages show only in the later one.
+        /// To read all keys, repeat the query with the last key of each page as `after`, until `more` is `false`. Each
+        /// page reflects a single state, but a command that is applied between two queries is visible only in the later
+        /// page.
         case list(prefix: [UInt8], after: Key?, limit: Int)
         /// Counts the keys. The answer is `count`.
         case count
     }
 
-    /// A key with its value.
+    /// A key with its value and the log index at which the value was stored.
     public struct Item: Equatable, Sendable {
         /// The key.
         public var key: Key
         /// The value.
         public var value: ByteBuffer
-        /// The index of the command that has put the value.
+        /// The log index of the command that stored the value. Pass this index as `ifIndex` for a conditional put.
         public var index: LogIndex
 
-        /// An item with these parts.
+        /// Creates an item from a key, a value and the value's log index.
         public init(key: Key, value: ByteBuffer, index: LogIndex) {
             self.key = key
             self.value = value
@@ -38,7 +38,7 @@ extension KeyValue {
 
     /// The result of a query.
     public enum Answer: WireCodable, Equatable {
-        /// The key exists.
+        /// The item of the requested key.
         case item(Item)
         /// The key does not exist.
         case notFound
@@ -56,8 +56,8 @@ extension KeyValue.Query {
         static let count: UInt8 = 3
     }
 
-    /// A byte for the kind of query. `get` adds the key; `list` the prefix, a byte that says whether there is a key to
-    /// start after, that key, and the limit (4 bytes). Keys and prefixes follow their length (4 bytes).
+    /// Writes a tag byte. `get` continues with the key. `list` continues with the prefix, a byte that indicates whether
+    /// `after` is present, that key if present, and the limit (4 bytes). Keys and prefixes have a 4-byte length prefix.
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .get(let key): buffer.write(Tag.get, key)
@@ -92,9 +92,10 @@ extension KeyValue.Answer {
         static let count: UInt8 = 4
     }
 
-    /// A byte for the kind of answer. A page adds a byte that says whether more keys follow, the number of items (4
-    /// bytes) and the items; a count adds 8 bytes. An item is the key and the value, each after its length (4 bytes),
-    /// and the index (8 bytes).
+    /// Writes a tag byte, followed by the item, the page or the count (8 bytes).
+    ///
+    /// A page consists of a byte that indicates whether more keys follow, the number of items (4 bytes) and the items.
+    /// An item consists of the key and the value, each with a 4-byte length prefix, and the index (8 bytes).
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .item(let item):

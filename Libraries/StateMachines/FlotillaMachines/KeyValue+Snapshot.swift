@@ -2,19 +2,21 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// A snapshot is pieces with keys, and a last piece with their totals.
+/// A snapshot consists of chunks of keys, followed by a final chunk with totals.
 ///
-/// | bytes | a piece with keys | the last piece |
+/// | bytes | chunk of keys | final chunk |
 /// | --- | --- | --- |
-/// | 1 | 1 | 2 |
+/// | 1 | tag 1 | tag 2 |
 /// | 4 | the number of keys, at least 1 | |
-/// | 8 | | the number of all keys |
-/// | 8 | | the bytes of all keys and their values |
+/// | 8 | | the total number of keys |
+/// | 8 | | the total size of all keys and values |
 ///
-/// A key is the index of the command that has put its value (8 bytes), the length of that value (4), the length of the
-/// key (4), and the key. Keys ascend from the first piece to the last.
+/// Each key is encoded as the log index of the command that stored its value (8 bytes), the value's length (4), the
+/// key's length (4), and the key's bytes. Keys are in ascending order across all chunks.
 extension KeyValue {
-    /// A snapshot does not show the shape of the tree, which depends on the order of the commands.
+    /// Always `true`, because equal states produce identical snapshots.
+    ///
+    /// A snapshot does not encode the shape of the B+ tree, which depends on the order of the commands.
     public static var hasComparableSnapshots: Bool { true }
 
     private enum Piece {
@@ -50,9 +52,9 @@ extension KeyValue {
         }
     }
 
-    /// The next piece with keys, and the last of them; `nil` if there are none left.
+    /// Returns the next chunk of keys and the last key in that chunk, or `nil` if no keys remain.
     private static func piece(of pairs: KeyTree, _ progress: Progress) -> (piece: ByteBuffer, last: KeyBytes)? {
-        // Enough for most keys. The piece grows for longer ones.
+        // 64 bytes per key are usually enough. The buffer grows if the keys are longer.
         var piece = ByteBufferAllocator().buffer(capacity: min(pairs.count * 64, StateSnapshot.pieceBytes))
         piece.writeLittle(Piece.keys)
         piece.writeLittle(UInt32(0))

@@ -2,24 +2,25 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Keys with values, sorted by the bytes of the keys.
+/// A state machine that stores values under sorted byte keys.
 ///
-/// The values stay in the log. Memory has only the keys, each with the index of the command that has put its value. A
-/// snapshot lists these indexes as live, so compaction keeps the commands.
+/// The values remain in the Raft log. Only the keys are kept in memory, each with the log index of the command that
+/// stored its value. A snapshot lists these indexes as live, so log compaction retains the commands.
 ///
-/// The index of a key also works as its version, since it only rises: a client that puts with `ifIndex` overwrites
-/// nobody else's update.
+/// A key's index increases with every put, so the index also serves as a version number. Pass the index as `ifIndex` in
+/// a put to avoid overwriting another client's update.
 public struct KeyValue: StateMachine {
+    /// The name under which nodes register this state machine: `kv`.
     public static var registryName: String { "kv" }
 
     var pairs = KeyTree()
-    /// Whether the last piece of a snapshot was restored.
+    /// Whether the restore in progress has read the snapshot's final chunk.
     var isRestored = false
 
-    /// A machine without keys.
+    /// Creates an empty key-value store.
     public init() {}
 
-    /// A machine without keys. The settings are ignored.
+    /// Creates an empty key-value store, ignoring the cluster's settings.
     public init(configuration: MachineConfiguration) {}
 
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
@@ -43,8 +44,10 @@ public struct KeyValue: StateMachine {
         Command.plainPut(in: command) != nil
     }
 
-    /// Handles puts without a condition, which most commands are. The key is used where it is in the log, without a
-    /// copy.
+    /// Applies an unconditional put, the most common command, directly from its log entry without decoding a copy.
+    ///
+    /// - Returns: `nil` for any other command and for an invalid key. The node then decodes and applies the command
+    ///   normally.
     public mutating func applyEncoded(
         _ command: UnsafeRawBufferPointer, at context: ApplyContext, effects: inout Effects
     ) -> Reply? {
@@ -55,7 +58,10 @@ public struct KeyValue: StateMachine {
         return .stored
     }
 
-    /// Answers queries that need nothing from the log. Use `lookUp` for all others.
+    /// Answers a query whose result contains no values.
+    ///
+    /// - Precondition: The query does not need to read the Raft log. Use `lookUp(_:at:)` for any query that may return
+    ///   a value.
     public func answer(_ query: Query, at context: QueryContext) -> Answer {
         guard case .answer(let answer) = lookUp(query, at: context) else {
             preconditionFailure("the values of a key-value machine are in the log")
@@ -67,16 +73,18 @@ public struct KeyValue: StateMachine {
         [NamedValue("keys", UInt64(pairs.count)), NamedValue("keys_and_values_bytes", UInt64(pairs.byteCount))]
     }
 
-    /// A key is in the snapshot, and with its value in the log.
+    /// The estimated disk space of the live data, in bytes.
+    ///
+    /// Each key is counted twice, because it is stored both in the snapshot and, with its value, in the Raft log.
     public var estimatedLiveBytes: Int? { pairs.byteCount + pairs.keyByteCount + pairs.count * Self.bytesAroundPair }
 
-    /// Each key has an allocation, and a place in a leaf that may be half empty.
+    /// The estimated memory use in bytes, including each key's allocation and its slot in a possibly half-empty leaf.
     public var estimatedMemoryBytes: Int? { pairs.keyByteCount + pairs.count * 112 }
 
-    /// Puts do.
+    /// Returns `true` for a put, the only command that can increase the size of the state.
     public func mayGrow(_ command: Command) -> Bool { if case .put = command { true } else { false } }
 
-    /// The rest of a key in the snapshot, and of its entry in a segment.
+    /// The disk overhead per key: its metadata in the snapshot plus the overhead of its log entry in a segment.
     private static let bytesAroundPair = 112
 
     private mutating func store(_ key: Key, _ value: ByteBuffer, at index: LogIndex) {

@@ -1,8 +1,10 @@
 import FlotillaMachine
 
 extension MachineRegistry {
-    /// The state machines that come with Flotilla: `KeyValue` as `kv`, `Counter` as `counter`, `Queue` as `queue`,
-    /// `Locks` as `locks`, and `Tree` as `tree`.
+    /// A registry of the built-in state machines.
+    ///
+    /// The registry contains `KeyValue` as `kv`, `Counter` as `counter`, `Queue` as `queue`, `Locks` as `locks`, and
+    /// `Tree` as `tree`.
     public static var shipped: MachineRegistry {
         var registry = MachineRegistry()
         registry.register(proven: KeyValue.self)
@@ -13,7 +15,10 @@ extension MachineRegistry {
         return registry
     }
 
-    /// The state machines that come with Flotilla and your own, each under its `registryName`.
+    /// Returns a registry of the built-in state machines and your own state machines.
+    ///
+    /// Each type is registered under its `registryName`. A type that uses the name of a built-in state machine replaces
+    /// the built-in state machine.
     public static func shipped(and machines: any StateMachine.Type...) -> MachineRegistry {
         var registry: MachineRegistry = shipped
         for machine in machines where !registry.has(machine) { registry.register(machine) }

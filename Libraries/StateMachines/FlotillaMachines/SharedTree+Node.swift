@@ -3,13 +3,14 @@ import FlotillaWire
 extension SharedTree {
     /// A leaf with elements, or an inner node with children.
     ///
-    /// Unchecked, because a node is changed only while a single tree refers to it.
+    /// `@unchecked Sendable` is safe because a node is modified only while a single tree refers to it.
     final class Node: @unchecked Sendable {
         static var capacity: Int { 48 }
 
         private(set) var elements: [Element]
         private(set) var children: [Node]
-        /// For each child but the first, a key that is above all earlier children and not above any of its own.
+        /// The keys between the children. Separator `i` is greater than all keys of child `i`, and less than or equal
+        /// to all keys of child `i + 1`.
         private var separators: [Key]
         private(set) var summary = SharedTreeSummary()
 
@@ -24,7 +25,7 @@ extension SharedTree {
         var isLeaf: Bool { children.isEmpty }
         var size: Int { elements.count + children.count }
 
-        /// The first position in a leaf that is not below a key.
+        /// Returns the position of the leaf's first element at or after `key`, and whether that element has the key.
         func position(of key: Key) -> (position: Int, isFound: Bool) {
             var (low, high) = (0, elements.count)
             while low < high {
@@ -38,7 +39,8 @@ extension SharedTree {
 
         func childPosition(for key: Key) -> Int { separators.firstPosition { key < $0 } }
 
-        /// - Returns: `false` if `body` has ended the visit.
+        /// Calls `body` for the wanted elements in a range of this subtree. Returns `false` if `body` stopped the
+        /// iteration.
         func visit(
             from start: Key?, to end: Key?, _ isWanted: (SharedTreeSummary) -> Bool, _ body: (Element) -> Bool
         ) -> Bool {
@@ -46,7 +48,7 @@ extension SharedTree {
             if isLeaf {
                 let low = start.map { position(of: $0).position } ?? 0
                 let high = end.map { position(of: $0).position } ?? elements.count
-                // The first leaf of a visit is often its last one, and only one element is needed.
+                // Skip prefetching in the leaf that contains `start`, because many visits need only one element.
                 if start == nil { prefetch(elements[..<high], isWanted) }
                 return elements[low..<max(low, high)].allSatisfy { !isWanted($0.summary) || body($0) }
             }
@@ -58,8 +60,10 @@ extension SharedTree {
             }
         }
 
-        /// This must not retain an element, since that would wait for its memory. The compiler retains one around a
-        /// prefetch in its own method, so elements only name their addresses.
+        /// Prefetches the memory of the wanted elements.
+        ///
+        /// Retaining an element would stall on the memory that is being prefetched. The compiler retains an element
+        /// around a prefetch in the element's own method, so elements only provide their addresses.
         private func prefetch(_ elements: ArraySlice<Element>, _ isWanted: (SharedTreeSummary) -> Bool) {
             for position in elements.indices where isWanted(elements[position].summary) {
                 elements[position].memory.prefetch()
@@ -73,7 +77,9 @@ extension SharedTree {
             node = Node(elements: node.elements, children: node.children, separators: node.separators)
         }
 
-        /// - Returns: what to add to the summaries above. The caller must split a node that has become too large.
+        /// Inserts or replaces an element in the subtree. The caller must split `node` if it has become too large.
+        ///
+        /// - Returns: The change to add to the summaries of the node's ancestors.
         static func update(_ key: Key, in node: inout Node, _ make: (Element?) -> Element) -> SharedTreeSummary {
             makeUnique(&node)
             let change = node.isLeaf ? node.updateElement(key, make) : node.updateChild(key, make)
@@ -89,7 +95,7 @@ extension SharedTree {
                 change.count -= elements[position].summary.count
                 elements[position] = element
             } else {
-                // An array that doubles would outgrow the leaf.
+                // Reserve the final capacity, because the array's usual doubling would allocate more than a leaf needs.
                 if elements.count >= 8 { elements.reserveCapacity(Self.capacity + 1) }
                 elements.insert(element, at: position)
             }
@@ -100,7 +106,8 @@ extension SharedTree {
             let position = childPosition(for: key)
             let change = Self.update(key, in: &children[position], make)
             if children[position].size > Self.capacity {
-                // Ascending keys would leave every node half empty.
+                // Split the last child unevenly. Otherwise, inserting in ascending order would leave every node half
+                // empty.
                 let isLast = position == children.count - 1
                 splitChild(at: position, keeping: isLast ? Self.capacity * 3 / 4 : Self.capacity / 2)
             }
@@ -122,7 +129,7 @@ extension SharedTree {
             separators.insert(child.isLeaf ? child.elements[count].key : child.separators[count - 1], at: position)
         }
 
-        /// - Returns: the count of the removed element.
+        /// Removes an element from the subtree and returns its `summary.count`, or 0 if the key does not exist.
         static func remove(_ key: Key, in node: inout Node) -> Int {
             makeUnique(&node)
             let removed: Int
@@ -152,7 +159,8 @@ extension SharedTree {
 }
 
 extension RandomAccessCollection where Index == Int {
-    /// Finds by binary search where a condition begins to hold. It must hold for all later elements.
+    /// Returns the first index whose element satisfies `holds`, or `endIndex`. Uses binary search, so all later
+    /// elements must also satisfy `holds`.
     @inline(__always)
     func firstPosition(where holds: (Element) -> Bool) -> Int {
         var (low, high) = (startIndex, endIndex)

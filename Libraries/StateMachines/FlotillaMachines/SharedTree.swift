@@ -1,13 +1,13 @@
 import FlotillaWire
 
-/// What a `SharedTree` holds.
+/// An element of a `SharedTree`.
 protocol SharedTreeElement: Sendable {
     associatedtype Key: Comparable & Sendable
     var key: Key { get }
-    /// Negative, zero or positive as the element comes before, at or after a key.
+    /// Compares the element's key with `key`. The result follows the convention of `memcmp`.
     func compare(to key: Key) -> Int
     var summary: SharedTreeSummary { get }
-    /// What the processor should fetch before the element is visited.
+    /// The memory to prefetch before the element is visited.
     var memory: MemoryRange { get }
 }
 
@@ -17,10 +17,10 @@ extension SharedTreeElement {
     var memory: MemoryRange { MemoryRange() }
 }
 
-/// What a node knows about all elements below it.
+/// Aggregate values for one element or for all elements of a subtree.
 struct SharedTreeSummary {
     var count = 0
-    /// No element has a higher revision. It need not fall when an element is removed.
+    /// An upper bound on the revisions of the elements. Removing an element does not necessarily lower the bound.
     var revision: Int64 = 0
 
     mutating func add(_ other: Self) {
@@ -31,7 +31,7 @@ struct SharedTreeSummary {
 
 /// A sorted set with constant-time copies: a copy-on-write B+ tree whose nodes summarize their elements.
 ///
-/// Its shape depends on the order of the changes, so the result of a command must never depend on it.
+/// The tree's shape depends on the order of the changes, so the result of a command must never depend on the shape.
 struct SharedTree<Element: SharedTreeElement>: Sendable {
     typealias Key = Element.Key
 
@@ -53,7 +53,7 @@ struct SharedTree<Element: SharedTreeElement>: Sendable {
         return isFound ? node.elements[position] : nil
     }
 
-    /// The first element that is not below a key.
+    /// Returns the first element whose key is greater than or equal to `key`.
     func first(from key: Key) -> Element? {
         var found: Element?
         visit(from: key) { element in
@@ -63,7 +63,7 @@ struct SharedTree<Element: SharedTreeElement>: Sendable {
         return found
     }
 
-    /// The sum of the counts of the elements below a key.
+    /// Returns the sum of `summary.count` over the elements whose keys are less than `key`.
     func count(below key: Key) -> Int {
         var (node, sum) = (root, 0)
         while !node.isLeaf {
@@ -74,9 +74,10 @@ struct SharedTree<Element: SharedTreeElement>: Sendable {
         return node.elements[..<node.position(of: key).position].reduce(sum) { $0 + $1.summary.count }
     }
 
-    /// Calls `body` for the elements from `start` on and below `end`, in order, until it returns `false`.
+    /// Calls `body` for each element in `start..<end`, in order, until `body` returns `false`. A `nil` bound is
+    /// unlimited.
     ///
-    /// - Parameter isWanted: elements and subtrees with other summaries are skipped.
+    /// - Parameter isWanted: Returns `false` for the summary of an element or subtree that should be skipped.
     func visit(
         from start: Key?, to end: Key? = nil, where isWanted: (SharedTreeSummary) -> Bool = { _ in true },
         _ body: (Element) -> Bool
@@ -84,7 +85,7 @@ struct SharedTree<Element: SharedTreeElement>: Sendable {
         _ = root.visit(from: start, to: end, isWanted, body)
     }
 
-    /// Stores the element that `make` returns. It gets the present element of the key.
+    /// Stores the element that `make` returns. `make` receives the key's current element, if there is one.
     mutating func update(_ key: Key, _ make: (Element?) -> Element) {
         _ = Node.update(key, in: &root, make)
         guard root.size > Node.capacity else { return }

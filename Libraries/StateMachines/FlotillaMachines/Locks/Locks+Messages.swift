@@ -2,16 +2,19 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// What goes over the wire and into the log. Names of locks have at most 255 bytes.
+/// The types that are sent over the network and stored in the Raft log. Lock names are limited to 255 bytes.
 extension Locks {
-    /// The settings of a cluster of locks.
+    /// The settings that are chosen when a lock cluster is created.
     public struct Settings: WireCodable, Equatable {
-        /// Tells settings from the bytes that a cluster of version 0 may have been given.
+        /// A marker that distinguishes encoded settings from the arbitrary bytes that version 0 accepted and ignored.
         private static let label = "token floor"
 
-        /// No token is lower, from version 1 of the machine on. At most 2^61.
+        /// The lowest fencing token that the cluster may issue, at most 2^61.
+        ///
+        /// Version 0 of the state machine ignores the floor. A floor above 2^61 is also ignored.
         public var tokenFloor: LogIndex
 
+        /// Creates settings with a lower bound for fencing tokens.
         public init(tokenFloor: LogIndex) { self.tokenFloor = tokenFloor }
 
         public func encode(into buffer: inout ByteBuffer) {
@@ -28,19 +31,26 @@ extension Locks {
         }
     }
 
-    /// Changes the locks.
+    /// A command that requests or releases a lock.
+    ///
+    /// Commands must be sent in a client session. Encoding truncates a lock name to 255 bytes.
     public enum Command: WireCodable, Equatable {
-        /// The same as `claim` with ticket 0 and no name, in every version.
+        /// Requests a lock, like `claim` with ticket 0 and an empty name. Available in every version.
         case acquire(String)
-        /// The same as `withdraw` with ticket 0, in every version.
+        /// Releases a lock, like `withdraw` with ticket 0. Available in every version.
         case release(String)
 
-        // From version 1 on
+        // The following commands require version 1.
 
-        /// Asks for a lock. The ticket tells the claims of the sender's session apart. The name, of at most 128 bytes, says
-        /// who asks. The reply is `granted` or `waiting`, also if the claim is there already.
+        /// Requests a lock, and joins the lock's queue if another claim holds the lock.
+        ///
+        /// `ticket` distinguishes the claims of one session. `name` describes the requester, and is truncated to 128
+        /// bytes. The reply is `granted`, `waiting` or `full`. Repeating an existing claim returns its current status.
+        /// Requires version 1 of the state machine.
         case claim(String, ticket: UInt64, name: String)
-        /// Gives a lock back, or stops waiting for it. The reply is `released` or `notHeld`.
+        /// Releases a lock, or stops waiting for the lock.
+        ///
+        /// The reply is `released` or `notHeld`. Requires version 1 of the state machine.
         case withdraw(String, ticket: UInt64)
 
         public func encode(into buffer: inout ByteBuffer) {
@@ -65,7 +75,7 @@ extension Locks {
             try self.init(from: &reader, at: Locks.versions.upperBound)
         }
 
-        /// Reads a command as a version of the machine does.
+        /// Decodes a command, and rejects commands that `version` of the state machine does not support.
         init(from reader: inout WireReader, at version: MachineVersion) throws(WireError) {
             let tag: UInt8 = try reader.integer()
             let lock = try reader.string()
@@ -82,17 +92,19 @@ extension Locks {
 
     /// The result of a command.
     public enum Reply: WireCodable, Equatable {
-        /// The claim holds the lock, with this token.
+        /// The claim holds the lock. The associated value is the fencing token.
         case granted(LogIndex)
-        /// The claim waits behind so many others. `Granted` tells when it holds the lock.
+        /// The claim is queued after `ahead` other claims, including the holder's claim.
+        ///
+        /// The session receives a ``Locks/Granted`` message when the claim acquires the lock.
         case waiting(ahead: Int)
-        /// The claim is removed.
+        /// The claim was removed, whether it held the lock or was waiting.
         case released
-        /// There was no such claim.
+        /// The session has no claim on the lock with the given ticket.
         case notHeld
-        /// The cluster has 10,000 claims, which is its limit.
+        /// The claim was rejected because the cluster has reached its limit of 10,000 claims.
         case full
-        /// Only a client session can do this.
+        /// The command was rejected because it was not sent in a client session.
         case noSession
 
         public func encode(into buffer: inout ByteBuffer) {
@@ -123,16 +135,18 @@ extension Locks {
         }
     }
 
-    /// Asks who holds a lock, or which version the cluster runs.
+    /// A query for the holder of a lock, or for the state machine version that the cluster runs.
     public struct Query: WireCodable, Equatable {
-        /// Asks for the version. A node before release 0.3 takes it for a question about the lock without a name.
+        /// A query for the state machine version that the cluster runs.
+        ///
+        /// Nodes older than release 0.3 interpret this query as a query about the lock with an empty name.
         public static let version = Query(lock: "", asksForVersion: true)
 
         /// The lock's name.
         public var lock: String
         private let asksForVersion: Bool
 
-        /// Asks about a lock.
+        /// Creates a query for the holder of the named lock.
         public init(lock: String) { self.init(lock: lock, asksForVersion: false) }
 
         private init(lock: String, asksForVersion: Bool) {
@@ -153,11 +167,14 @@ extension Locks {
 
     /// The result of a query.
     public enum Answer: WireCodable, Equatable {
-        /// Nobody holds the lock.
+        /// No session holds the lock.
         case free
-        /// A session holds it with this token, and so many other sessions wait. The name is that of the claim, or empty.
+        /// A session holds the lock with the given fencing token.
+        ///
+        /// `waiting` is the number of other sessions that wait for the lock. `name` is the name of the holder's claim,
+        /// and may be empty.
         case owned(by: SessionID, LogIndex, waiting: Int, name: String = "")
-        /// The version of the machine that the cluster runs.
+        /// The state machine version that the cluster runs.
         case version(MachineVersion)
 
         public func encode(into buffer: inout ByteBuffer) {
@@ -189,18 +206,22 @@ extension Locks {
         }
     }
 
-    /// Tells a session that a claim which has waited holds its lock. It may come more than once, and late.
+    /// A message that notifies a session that one of its claims holds a lock.
+    ///
+    /// The cluster sends the message when a waiting claim acquires the lock, and a new leader sends the message to
+    /// every holder. The message can therefore arrive more than once. It can also arrive after the lock was released.
     public struct Granted: WireCodable, Equatable {
         /// The lock's name.
         public var lock: String
-        /// The token of the grant.
+        /// The fencing token of the grant.
         public var token: LogIndex
-        /// The ticket of the claim.
+        /// The ticket of the claim that holds the lock.
         public var ticket: UInt64
-        /// The index of the grant. A reply to a command with a higher index is newer.
+        /// The log index at which the lock was granted. The reply to a command with a higher index supersedes this
+        /// message.
         public var index: LogIndex
 
-        /// A grant with these parts. Its index is the token by default.
+        /// Creates a grant message. If `index` is `nil`, the token is used as the index.
         public init(lock: String, token: LogIndex, ticket: UInt64 = 0, index: LogIndex? = nil) {
             self.lock = lock
             self.token = token
@@ -224,5 +245,6 @@ extension Locks {
         }
     }
 
+    /// The type of message that a lock cluster sends to client sessions.
     public typealias Message = Granted
 }

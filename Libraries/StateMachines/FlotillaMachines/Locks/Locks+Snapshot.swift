@@ -2,11 +2,11 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// A snapshot is one piece: a list of locks in the order of their names. A lock is its name, the holder's session, the
-/// token, and a list of the sessions that wait.
+/// A snapshot is a single chunk that lists the locks, sorted by name. Each lock is encoded as its name, the holder's
+/// session, the token, and the list of waiting sessions.
 ///
-/// If the state has anything of version 1, more follows: the last raised token, and for each lock the index of its grant
-/// and the ticket and name of each claim.
+/// If the state uses a feature of version 1, a second part follows. That part contains `raisedToken` and, for each
+/// lock, the index of its grant and the ticket and name of each claim.
 extension Locks: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         let sorted = locks.sorted { $0.key < $1.key }
@@ -28,9 +28,9 @@ extension Locks: WireCodable {
         }
     }
 
-    /// Reads the whole state.
+    /// Decodes the complete state from a snapshot.
     ///
-    /// - Throws: `WireError` if the bytes have a lock or a claim twice, or too many claims.
+    /// - Throws: `WireError` if the data is malformed, contains a duplicate lock or claim, or has too many claims.
     public init(from reader: inout WireReader) throws(WireError) {
         self.init()
         let entries = try reader.list(limit: Self.claimsMax) { (reader) throws(WireError) -> (String, Lock) in

@@ -2,53 +2,62 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Named locks. A client's session holds a lock, or waits for it behind others and is told when it is its turn. A lock is
-/// free again when its holder releases it, or when the holder's session ends. The module `Flotilla` has the calls for it:
-/// `withLock`, `lead` and `holder(of:)`.
+/// A state machine that provides named locks with fencing tokens.
 ///
-/// A client that was cut off for too long does not know that its session has ended. So each grant has a *fencing token*,
-/// which is higher than that of every earlier grant. A resource can reject tokens below the highest that it has seen.
+/// A client session requests a lock by making a *claim*. Claims acquire the lock in order of arrival, and a waiting
+/// session is notified when its claim succeeds. A lock is released when its holder withdraws the claim or the holder's
+/// session is closed or expires. Applications normally use `withLock`, `lead` and `holder(of:)` in the module
+/// `Flotilla` instead of sending commands directly.
 ///
-/// In version 0, a session has one claim to a lock, and a token is the index of its grant. From version 1 on, a session
-/// tells its claims apart by tickets, a claim has a name, and tokens are not below the floor in the `Settings`.
+/// A client that is disconnected for too long may not know that its session has expired. Each grant therefore has a
+/// *fencing token*, which is higher than the token of every earlier grant of that lock. A protected resource can reject
+/// tokens that are lower than the highest token it has seen.
+///
+/// In version 0, a session has at most one claim on each lock, and a token is the log index of its grant. In version 1,
+/// a session can make several claims with different tickets, each claim has a name, and tokens are at least
+/// ``Settings/tokenFloor``.
 public struct Locks: StateMachine {
-    /// How many claims there may be, so that a snapshot of all of them is a small one.
+    /// The maximum number of claims in a cluster. The limit keeps snapshots small.
     package static let claimsMax = 10_000
-    /// The longest name of a claim in bytes.
+    /// The maximum length of a claim's name in bytes.
     package static let holderBytes = 128
 
-    /// Somebody who holds a lock or waits for it.
+    /// A session's request for a lock, which either holds the lock or waits for it.
     struct Claim: Sendable, Equatable {
         var session: SessionID
         var ticket: UInt64 = 0
         var name = ""
     }
 
-    /// A lock that is held. There is no record of a free one.
+    /// A lock that is currently held. Free locks are not stored.
     struct Lock: Sendable, Equatable {
-        /// The holder, and behind it those who wait, in the order in which they came. Never empty.
+        /// The holder's claim, followed by the waiting claims in order of arrival. Never empty.
         var claims: [Claim]
         var token: LogIndex
-        /// The index of the grant.
+        /// The log index at which the current holder acquired the lock.
         var since: LogIndex
     }
 
     var locks: [String: Lock] = [:]
-    /// How many claims each session has to each lock, as follows from `locks`.
+    /// The number of claims that each session has on each lock. Derived from `locks`.
     private var claimed: [SessionID: [String: Int]] = [:]
     private(set) var claimCount = 0
-    /// The last token that was above the index of its grant; zero if there was none.
+    /// The last token that exceeded the log index of its grant, or the floor from `raiseNumbers` if that is higher. New
+    /// tokens must exceed this value. Initially zero.
     var raisedToken = LogIndex.zero
-    /// From the settings, and so no part of a snapshot.
+    /// The lowest token to issue. Comes from the cluster's settings, so snapshots do not include it.
     var tokenFloor = LogIndex.zero
 
+    /// The name under which nodes register this state machine: `locks`.
     public static var registryName: String { "locks" }
     public static var versions: ClosedRange<MachineVersion> { 0...1 }
 
-    /// All locks are free.
+    /// Creates a state in which all locks are free.
     public init() {}
 
-    /// All locks are free. Bytes that are no `Settings` are ignored, as version 0 ignores all.
+    /// Creates a state in which all locks are free, using the token floor from the cluster's settings.
+    ///
+    /// Invalid settings are ignored, because version 0 accepted arbitrary bytes as settings.
     public init(configuration: MachineConfiguration) {
         tokenFloor = (try? Settings(wholePiece: configuration.settings))?.tokenFloor ?? .zero
     }
@@ -59,7 +68,10 @@ public struct Locks: StateMachine {
         from reader: inout WireReader, at version: MachineVersion
     ) throws(WireError) -> Command { try Command(from: &reader, at: version) }
 
-    /// Only a session can hold a lock: without one, nobody could tell that the holder is gone.
+    /// Adds or removes a claim of the session that sent the command.
+    ///
+    /// A command without a session receives `noSession`, because the cluster relies on sessions to detect failed
+    /// holders.
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
         guard let session = context.session else { return .noSession }
         switch command {
@@ -71,8 +83,8 @@ public struct Locks: StateMachine {
         }
     }
 
-    /// Grants a lock, or puts a claim in line. A claim that is there already is told how it stands, so a client can ask
-    /// again when a message may be lost.
+    /// Grants the lock to `claim`, or queues the claim. For an existing claim, only returns the current status, so that
+    /// a client can repeat its request if a message may have been lost.
     private mutating func add(
         _ claim: Claim, to name: String, at context: ApplyContext, _ effects: inout Effects
     ) -> Reply {
@@ -89,7 +101,7 @@ public struct Locks: StateMachine {
         claimed[claim.session, default: [:]][name, default: 0] += 1
     }
 
-    /// A lock that the first of these claims holds from now on.
+    /// Issues a fencing token and returns a lock that is held by the first of `claims`.
     private mutating func grant(_ claims: [Claim], at context: ApplyContext) -> Lock {
         let token = context.machineVersion > 0 ? max(context.index, raisedToken.next, tokenFloor) : context.index
         if token > context.index { raisedToken = token }
@@ -104,9 +116,10 @@ public struct Locks: StateMachine {
         return had ? .released : .notHeld
     }
 
-    /// Removes the claims of a session to a lock that have certain tickets.
+    /// Removes the session's claims on a lock whose tickets satisfy `isMeant`. If the holder's claim is removed, grants
+    /// the lock to the next claim.
     ///
-    /// - Returns: whether there were any.
+    /// - Returns: Whether any claim was removed.
     private mutating func leave(
         _ name: String, _ session: SessionID, at context: ApplyContext, _ effects: inout Effects,
         tickets isMeant: (UInt64) -> Bool
@@ -135,9 +148,9 @@ public struct Locks: StateMachine {
             Granted(lock: name, token: lock.token, ticket: holder.ticket, index: lock.since), to: holder.session)
     }
 
-    // MARK: Sessions that end, leaders that change
+    // MARK: Session expiry and leader changes
 
-    /// A session that has ended leaves all its locks.
+    /// Removes all claims of a session that was closed or has expired.
     public mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
         guard case .down(let session, _) = event else { return }
         for name in claimed[session, default: [:]].keys.sorted() {
@@ -145,12 +158,15 @@ public struct Locks: StateMachine {
         }
     }
 
-    /// Raises the next token. Version 0 has no tokens but the indexes of grants.
+    /// Makes all future fencing tokens higher than `floor`.
+    ///
+    /// Has no effect in version 0, where a token is always the log index of its grant.
     public mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext) {
         if context.machineVersion > 0 { raisedToken = max(raisedToken, LogIndex(floor)) }
     }
 
-    /// Monitors the sessions, and tells the holders again: the previous leader's messages may be lost.
+    /// On a new leader, monitors all sessions with claims and notifies every holder again, because the previous
+    /// leader's messages may have been lost.
     public func entered(_ role: MachineRole, effects: inout Effects) {
         guard role == .leader else { return }
         for (name, lock) in locks.sorted(by: { $0.key < $1.key }) {
@@ -159,12 +175,15 @@ public struct Locks: StateMachine {
         }
     }
 
-    // MARK: Room
+    // MARK: Memory use
 
-    /// Each claim counts with the longest names.
+    /// The estimated memory use in bytes, assuming that every claim has lock and holder names of the maximum length.
     public var estimatedMemoryBytes: Int? { claimCount * 1_024 }
 
-    /// Claims of free locks do. Holders and waiters repeat their claims, which must not fail.
+    /// Returns `true` only for a claim on a free lock.
+    ///
+    /// Holders and waiters repeat their claims, so claims on a held lock must be accepted even when a node is low on
+    /// memory or disk space.
     public func mayGrow(_ command: Command) -> Bool {
         switch command {
         case .acquire(let lock), .claim(let lock, _, _): locks[lock] == nil
@@ -174,7 +193,7 @@ public struct Locks: StateMachine {
 
     // MARK: Queries
 
-    /// Says who holds a lock, or which version the cluster runs.
+    /// Returns the holder of a lock, or the state machine version that the cluster runs.
     public func answer(_ query: Query, at context: QueryContext) -> Answer {
         if query == .version { return .version(context.machineVersion) }
         guard let lock = locks[query.lock] else { return .free }
@@ -183,7 +202,7 @@ public struct Locks: StateMachine {
         return .owned(by: holder.session, lock.token, waiting: sessions.count - 1, name: holder.name)
     }
 
-    /// How many locks are held, and how many claims wait.
+    /// The number of held locks and the number of waiting claims.
     public var overview: [NamedValue] {
         [
             NamedValue("locks_owned", UInt64(locks.count)),
@@ -193,7 +212,7 @@ public struct Locks: StateMachine {
 }
 
 extension Locks.Lock {
-    /// What a claim is told that holds the lock or waits for it; `nil` for any other.
+    /// Returns `granted` or `waiting` for an existing claim on this lock, or `nil` if the claim does not exist.
     fileprivate func standing(of claim: Locks.Claim) -> Locks.Reply? {
         claims.firstIndex { $0.session == claim.session && $0.ticket == claim.ticket }
             .map { $0 == 0 ? .granted(token) : .waiting(ahead: $0) }

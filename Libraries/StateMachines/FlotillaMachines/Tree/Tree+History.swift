@@ -1,34 +1,37 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// Compaction. It only moves a revision; later entries free the records, a few at a time.
+/// History compaction. Compacting only advances the oldest readable revision. The records are freed incrementally as
+/// later log entries are applied.
 extension Tree {
     struct History {
-        /// A revision, and when something is to happen to it.
+        /// A revision and the time at which it becomes settled or exceeds the retention period.
         struct Mark: Sendable {
             var revision: Int64
             var time: LeaderTime
         }
 
-        /// How long a change stays at least, whatever is compacted. Even a watch that keeps up is a moment behind.
+        /// The minimum time for which a change is retained, even after compaction, because every watch lags slightly.
         private static let grace = Duration.seconds(3)
 
         /// The oldest revision that can be read; -1 before the first compaction.
         var compacted: Int64
-        /// The oldest revision that must stay in memory. It follows `compacted`, but never passes `settled`.
+        /// The oldest revision that must remain in memory. Follows `compacted`, but never exceeds `settled`.
         var kept: Int64
-        /// A revision that is older than `grace`.
+        /// The newest revision that is known to be older than `grace`.
         var settled: Int64
-        /// When `settled` moves next.
+        /// The next value of `settled`, and the time at which that value takes effect.
         var release: Mark?
-        /// When revisions become older than `history-seconds`, in ascending order.
+        /// The times at which revisions become older than `history-seconds`, in ascending order.
         var marks: [Mark] = []
-        /// From version 1 on: the history before this revision is that old, and no trigger needs it.
+        /// The revision before which all history is older than `history-seconds` and not needed by any trigger. Unused
+        /// in version 0.
         var aged: Int64 = 0
 
         init(startingAt revision: Int64) { (compacted, kept, settled) = (revision, revision, revision) }
 
-        /// Plans the compaction of a new revision. The revisions of a twelfth of the time share a mark.
+        /// Schedules the compaction of a new revision. Revisions within one twelfth of the retention period share a
+        /// mark.
         mutating func note(_ revision: Int64, at time: LeaderTime, keptFor seconds: Int) {
             guard seconds > 0 else { return }
             let (end, overflow) = time.nanosecondsSince1970.addingReportingOverflow(UInt64(seconds) * 1_000_000_000)
@@ -37,14 +40,14 @@ extension Tree {
             marks.append(Mark(revision: revision, time: earliest.advanced(by: .seconds(max(1, seconds / 12)))))
         }
 
-        /// Counts the age of all history from now on.
+        /// Restarts the retention period of all existing history at `time`.
         mutating func restartAging(through revision: Int64, at time: LeaderTime, keptFor seconds: Int) {
             marks = []
             aged = 0
             note(revision, at: time, keptFor: seconds)
         }
 
-        /// Whether the passing of time would let anything go.
+        /// Returns whether a deadline has passed that may allow more history to be discarded.
         func isDue(at time: LeaderTime, isTooLong: Bool) -> Bool {
             if let first = marks.first, first.time <= time { return true }
             return (kept < compacted || isTooLong) && release.map { $0.time <= time } == true
@@ -71,7 +74,7 @@ extension Tree {
         history.advance(to: time, newest: revision)
     }
 
-    /// - Parameter wanted: 0 for the present.
+    /// Throws if `wanted` is a future or compacted revision. 0 stands for the current revision.
     func checkReadable(_ wanted: Int64) throws(Refusal) {
         guard wanted <= revision else {
             throw Refusal(.futureRevision, "revision \(wanted) is in the future, the tree is at \(revision)")
@@ -97,16 +100,19 @@ extension Tree {
         history = History(startingAt: wanted)
     }
 
-    /// The history that stays for standbys and exports, however old it is and however full the tree.
+    /// The amount of history that is retained for standbys and exports, regardless of its age and of `max-bytes`. A
+    /// lower `history-bytes` limit takes precedence.
     var leastHistoryBytes: Int {
         version > 0 && settings.historySeconds > 0 ? min(16 << 20, settings.maxBytes / 8) : 0
     }
 
-    /// The history that a compaction can drop. The events of the oldest revision always stay.
+    /// The number of bytes that compaction can free. Excludes the events of the oldest retained revision.
     var droppableBytes: Int { records.historyBytes - records.sweptBytes }
 
-    /// Whether history must go. Within `history-bytes`, it may fill the tree to three quarters, or take half of the room that
-    /// is left.
+    /// Whether history must be discarded because of its size or age.
+    ///
+    /// Subject to `history-bytes`, history may fill the tree to three quarters of `max-bytes`, or use half of the
+    /// capacity that live data leaves free, whichever is more.
     var isHistoryTooLong: Bool { isHistoryTooLarge || isHistoryTooOld }
 
     private var isHistoryTooLarge: Bool {
@@ -118,7 +124,7 @@ extension Tree {
 
     private var isHistoryTooOld: Bool { max(0, history.kept) < history.aged && droppableBytes > leastHistoryBytes }
 
-    /// The revision up to which the tree may compact itself now.
+    /// The revision up to which automatic compaction may currently advance.
     private var lastToDrop: Int64 {
         isHistoryTooLarge ? history.settled : isHistoryTooOld ? min(history.aged, history.settled) : history.kept
     }
@@ -132,7 +138,8 @@ extension Tree {
                 records.sweep(event, for: history.kept)
                 budget.spend(bytes: event.record.keyByteCount)
             } else if history.kept < lastToDrop {
-                // Several at once: the events of the oldest kept revision are swept twice.
+                // Advance by several revisions, because each step sweeps the events of the oldest retained revision
+                // twice.
                 history.kept += min(32, 1 + (lastToDrop - history.kept) / 64)
                 history.compacted = max(history.compacted, history.kept)
                 budget.spend(bytes: 0)

@@ -1,13 +1,15 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// Leases, and keys that expire. Both go by a clock that only a timer moves, so no wall clock can end them early.
+/// Leases and expiring keys. Both use the *lease clock*, a counter that a timer increments once per second, so a jump
+/// of the wall clock cannot cause an early expiry.
 extension Tree {
     struct Leases {
         struct Entry: SharedTreeElement {
             let key: Int64
             let seconds: Int64
-            /// The time of the clock at which it ends, unless a new leader has extended it.
+            /// The lease clock's value at which the lease expires, unless a leader change extends the lease. See
+            /// `end(of:)`.
             var deadline: Int64
         }
 
@@ -21,10 +23,11 @@ extension Tree {
 
         private(set) var entries = SharedTree<Entry>()
         private var deadlines = SharedTree<Deadline>()
-        /// How often the timer has fired.
+        /// The lease clock: the number of times that the timer has fired.
         var clock: Int64 = 0
-        /// The term in which it has fired last, and the clock before it first did in that term.
+        /// The Raft term in which the timer last fired.
         var term = Term.zero
+        /// The value of `clock` before the timer first fired in `term`.
         var termStart: Int64 = 0
         var isTimerSet = false
 
@@ -38,13 +41,15 @@ extension Tree {
             isTimerSet = false
         }
 
-        /// The clock may move at once, so it must move once more than there are seconds.
+        /// Returns the clock value at which at least `seconds` will have elapsed. Adds one tick, because the next tick
+        /// may occur immediately.
         func deadline(in seconds: Int64) -> Int64 { clock + seconds + 1 }
 
-        /// A new leader gives each lease its whole time again, since nobody could renew it during the election.
+        /// Returns the effective deadline of a lease. A new leader restarts the full duration of every lease, because
+        /// clients could not renew leases during the election.
         func end(of entry: Entry) -> Int64 { max(entry.deadline, termStart + entry.seconds + 1) }
 
-        /// The lease with the earliest deadline, if that has come.
+        /// The lease with the earliest stored deadline, if that deadline has been reached.
         var firstDue: Entry? { deadlines.first.flatMap { $0.time <= clock ? entries[$0.lease] : nil } }
 
         func check(_ lease: Lease) throws(Refusal) {
@@ -97,7 +102,7 @@ extension Tree {
         end(lease: lease.id)
     }
 
-    /// - Returns: how many keys have gone.
+    /// Removes a lease, deletes its keys in one revision, and returns the number of deleted keys.
     @discardableResult
     private mutating func end(lease id: Int64) -> Int {
         leases.remove(id)
@@ -105,9 +110,9 @@ extension Tree {
         return finishRevision()
     }
 
-    /// Ends some of the leases and keys that are due, each in a revision of its own.
+    /// Removes a bounded number of expired leases and keys. Each lease or expiring key uses a separate revision.
     ///
-    /// - Returns: whether more may be due.
+    /// - Returns: Whether more expired leases or keys may remain.
     mutating func expire() -> Bool {
         var budget = TreeBudget(records: Limits.operations)
         while !budget.isSpent {

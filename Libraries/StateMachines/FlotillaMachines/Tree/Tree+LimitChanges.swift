@@ -2,10 +2,11 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Limits that change while the tree runs, from version 1 on.
+/// Changing the limits of a running tree, which requires version 1 of the state machine.
 extension Tree {
-    /// The command that changes limits; `nil` for those that stay. It is no case of `Command`, since a new case would break
-    /// the switches of programs.
+    /// A command that changes a tree's limits. A `nil` value leaves that limit unchanged.
+    ///
+    /// This is a separate type because a new case in `Command` would break exhaustive switches in applications.
     package struct LimitChanges: Sendable {
         fileprivate static let tag: UInt8 = 12
 
@@ -13,7 +14,7 @@ extension Tree {
         private let historySeconds: Int?
         private let historyBytes: Int?
 
-        /// - Throws: `WireError` for a limit that no tree can have.
+        /// Creates the command, or throws `WireError` if a limit is outside its valid range.
         package init(maxBytes: Int? = nil, historySeconds: Int? = nil, historyBytes: Int? = nil) throws(WireError) {
             self.maxBytes = maxBytes
             self.historySeconds = historySeconds
@@ -26,7 +27,7 @@ extension Tree {
             for limit in [maxBytes, historySeconds, historyBytes] { buffer.write(optional: limit.map { Int64($0) }) }
         }
 
-        /// Reads what follows the tag.
+        /// Decodes the command after its tag has been read.
         fileprivate init(from reader: inout WireReader) throws(WireError) {
             func limit() throws(WireError) -> Int? { try reader.bool() ? try reader.number() : nil }
             try self.init(maxBytes: try limit(), historySeconds: try limit(), historyBytes: try limit())
@@ -41,7 +42,9 @@ extension Tree {
         }
     }
 
-    /// Only checks a change of limits, since `applyEncoded` applies it. It reads as a command that does nothing.
+    /// Decodes a command for the given version of the state machine.
+    ///
+    /// A command that changes limits is validated and returned as a no-op, because `applyEncoded` applies that command.
     public static func readCommand(
         from reader: inout WireReader, at version: MachineVersion
     ) throws(WireError) -> Command {
@@ -51,7 +54,7 @@ extension Tree {
         return .keepAlive([])
     }
 
-    /// Applies a change of limits.
+    /// Applies a command that changes the tree's limits. Returns `nil` for any other command.
     public mutating func applyEncoded(
         _ command: UnsafeRawBufferPointer, at context: ApplyContext, effects: inout Effects
     ) -> Reply? {
@@ -67,8 +70,8 @@ extension Tree {
         return reply(.done)
     }
 
-    /// Begins version 1. Only a tree that was never written to gets the default of `history-bytes`, so that an upgrade drops
-    /// no history.
+    /// Upgrades the state to version 1. Only a tree that has never been written to receives the default `history-bytes`
+    /// limit, so that an upgrade discards no history.
     mutating func upgrade() {
         version = 1
         let takesDefault = revision == settings.firstRevision && settings.historySeconds == Settings().historySeconds

@@ -1,6 +1,6 @@
 import NIOCore
 
-/// Reads of keys and of changes. Each ends when its budget is spent, and says where to go on.
+/// Reads of keys and changes. Each read stops when its budget is exhausted, and returns the start of the next page.
 extension Tree {
     func page(of read: Read, _ budget: inout TreeBudget) throws(Refusal) -> Page {
         if read.content == .count { return count(read.range, at: read.lastRevision, &budget) }
@@ -21,7 +21,8 @@ extension Tree {
         return page
     }
 
-    /// Writes the reply that has the page of a read without an order. Each value is copied once, from its record into the buffer.
+    /// Encodes the reply to a read that has no sort order. Each value is copied only once, from its record into
+    /// `buffer`.
     func writePage(of read: Read, into buffer: inout ByteBuffer) throws(Refusal) {
         try checkReadable(max(0, read.revision))
         var budget = TreeBudget.page
@@ -34,7 +35,8 @@ extension Tree {
         Page(count: kept.count, isCut: kept.count < found.count, next: next).encodeAfterItems(into: &buffer)
     }
 
-    /// Collects the records in the order of their keys, and one more than the limit.
+    /// Collects the matching records in key order. Collects one record beyond the read's limit, so that the caller can
+    /// detect truncation.
     private func scan(_ read: Read, _ budget: inout TreeBudget) -> (found: [TreeRecord], next: Key?) {
         let (hasValues, revision) = (read.hasValues, read.lastRevision)
         let limit = read.limit > 0 && read.order == nil ? read.limit : .max
@@ -64,7 +66,8 @@ extension Tree {
         return (found, next)
     }
 
-    /// The present count comes from the index. For the past, only the keys that have changed since are looked at.
+    /// Counts the keys in `range` at `revision`. Starts with the current count from the index, and corrects the count
+    /// for the keys that changed after `revision`.
     private func count(_ range: KeyRange, at revision: Int64, _ budget: inout TreeBudget) -> Page {
         var page = Page()
         records.visit(range, changedAfter: revision) { newest in

@@ -1,22 +1,24 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// The size of a tree, measured against its own limit and against those of its nodes.
+/// Size accounting for the tree's own limit and for the memory and disk limits of its nodes.
 extension Tree {
-    /// About how much memory the state takes without its history.
+    /// The approximate memory use of the state, excluding history.
     var liveBytes: Int { records.liveBytes + 128 * leases.count + 1_500 * triggers.count }
 
     var byteCount: Int { liveBytes + records.historyBytes }
 
-    /// What counts toward `max-bytes`. History that always stays does not, or deleting would make no room.
+    /// The size that is compared with `max-bytes`. In version 1, the minimum retained history is excluded, because
+    /// otherwise deleting keys would free no capacity.
     var usedBytes: Int { version == 0 ? byteCount : liveBytes + max(0, droppableBytes - leastHistoryBytes) }
 
-    /// The changes of the newest revision alone never fill a tree, since nothing can drop them.
+    /// Whether the tree exceeds `max-bytes`. The history of the newest revision alone never makes a tree full, because
+    /// that history cannot be compacted.
     var isFull: Bool {
         usedBytes > settings.maxBytes && (liveBytes > settings.maxBytes || history.kept < revision || needsSweep)
     }
 
-    /// Refuses to grow a full tree.
+    /// Throws if the tree is full. Called before adding a value, a lease or a trigger.
     func checkRoom() throws(Refusal) {
         guard isFull else { return }
         throw Refusal(
@@ -27,10 +29,12 @@ extension Tree {
 
     public var estimatedLiveBytes: Int? { byteCount }
 
-    /// A delete takes memory until it is compacted. Each key counts with its delete, so that a full node can delete all keys.
+    /// The estimated memory use in bytes, including a reserve for deleting every key.
+    ///
+    /// A deletion uses memory until it is compacted. The reserve lets a node at its memory limit delete all keys.
     public var estimatedMemoryBytes: Int? { byteCount + records.keyBytes + 40 * records.keys.count }
 
-    /// Puts do, in any branch of a transaction, and new leases.
+    /// Returns `true` for a command that grants a lease or contains a put in any branch of a transaction.
     public func mayGrow(_ command: Command) -> Bool {
         switch command {
         case .perform(let operation): operation.mayPut

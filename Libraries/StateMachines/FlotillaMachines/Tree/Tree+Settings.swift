@@ -2,25 +2,38 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// What is chosen when the cluster of a tree is started. Its limits can be changed later.
+    /// The size limits, history retention and initial revision of a tree.
+    ///
+    /// Pass ``encoded`` as the settings when you create the cluster. Creation fails if a value is outside its range.
+    /// You can change every setting except ``firstRevision`` later with `changeLimits`.
     public struct Settings: WireCodable, Equatable {
-        /// Above so many bytes in memory, the tree refuses puts, leases and new triggers.
+        /// The memory use in bytes above which the tree rejects puts, new leases and new triggers.
+        ///
+        /// The default is 2 GiB, and the range is 1 byte to 256 GiB.
         public var maxBytes: Int
-        /// For how long the history is kept, as far as there is room. With 0, only clients compact it.
+        /// The number of seconds for which history is retained, if the size limits allow.
+        ///
+        /// The default is one hour, and the maximum is 2^32 seconds. With 0, only ``historyBytes`` and explicit
+        /// compaction remove history.
         public var historySeconds: Int
-        /// The most bytes of history; 0 if only `maxBytes` bounds it. With `nil`, a new tree gets 256 MiB if `historySeconds`
-        /// has its default, and otherwise 0. Nodes before 0.4 refuse a new tree for which it is set.
+        /// The maximum size of the history in bytes, up to 256 GiB.
+        ///
+        /// With 0, only ``maxBytes`` limits the size. With `nil`, a new tree uses 256 MiB if ``historySeconds`` has its
+        /// default value, and otherwise 0. Nodes older than release 0.4 reject a new tree for which this property is
+        /// set.
         public var historyBytes: Int?
-        /// The revision of the empty tree.
+        /// The revision of the empty tree, from 1 (the default) to ``Tree/Limits/revision``. The first write creates
+        /// the next revision.
         public var firstRevision: Int64
 
+        /// Creates settings for a new tree. To choose a size limit for the history, set ``historyBytes`` afterwards.
         public init(maxBytes: Int = 2 << 30, historySeconds: Int = 3_600, firstRevision: Int64 = 1) {
             self.maxBytes = maxBytes
             self.historySeconds = historySeconds
             self.firstRevision = firstRevision
         }
 
-        /// The settings as `create` takes them.
+        /// The encoded settings, for the `settings` parameter of the client's `create` method.
         public var encoded: ByteBuffer {
             var buffer = ByteBuffer()
             encode(into: &buffer)
@@ -52,41 +65,48 @@ extension Tree {
         }
     }
 
-    /// The limits of every tree. An error names the limit that a request exceeds.
+    /// The fixed limits that apply to every tree. If a request exceeds a limit, the error names that limit.
     public enum Limits {
-        /// The longest path.
+        /// The maximum length of a path, including its escapes: 4 KiB.
         public static let pathBytes = 4 << 10
-        /// The longest pattern.
+        /// The maximum length of a pattern, including its escapes: 1 KiB.
         public static let patternBytes = 1 << 10
-        /// The longest key that is given as bytes.
+        /// The maximum length of a key that is given as raw bytes: 1.5 MiB.
         public static let keyBytes = 1_536 << 10
-        /// The longest value.
+        /// The maximum size of a value: 1.5 MiB.
         public static let valueBytes = 1_536 << 10
-        /// The most bytes of keys and values in a transaction.
+        /// The maximum total size of the keys and values in a transaction: 4 MiB.
         public static let transactionBytes = 4 << 20
-        /// The most conditions and operations in a transaction. Nested ones count once for each level.
+        /// The maximum number of conditions and operations in a transaction: 4,000.
+        ///
+        /// A nested condition or operation counts once for each transaction that encloses it.
         public static let operations = 4_000
-        /// The most deletes of whole ranges in a transaction.
+        /// The maximum number of range deletions in a transaction: 256.
         public static let rangeDeletes = 256
-        /// The most levels of nested transactions.
+        /// The maximum nesting depth of transactions: 32.
         public static let depth = 32
-        /// The most records that one command or query looks at.
+        /// The maximum number of records that the reads and conditions of one command or query examine: 10,000.
+        ///
+        /// The limit does not apply to the number of keys that a command deletes.
         public static let readRecords = 10_000
-        /// The most bytes that one command or query reads.
+        /// The maximum amount of data that one command or query reads: 8 MiB.
         public static let readBytes = 8 << 20
-        /// The longest lifetime of a key.
+        /// The maximum time to live of a key: 4 billion seconds.
         public static let lifetimeSeconds = 4_000_000_000
-        /// The longest lease.
+        /// The maximum duration of a lease: 9 billion seconds.
         public static let leaseSeconds: Int64 = 9_000_000_000
-        /// The most ranges in a query for changes.
+        /// The maximum number of key ranges in one query for changes: 128.
         public static let watchedRanges = 128
-        /// The most triggers.
+        /// The maximum number of triggers in a tree: 10,000.
         public static let triggers = 10_000
-        /// The most announcements.
+        /// The maximum number of announcements in a tree: 256.
+        ///
+        /// An announcement is data that a client, such as an etcd gateway, publishes about itself for the duration of
+        /// its session.
         public static let announcements = 256
-        /// The longest announcement.
+        /// The maximum size of an announcement: 2 KiB.
         public static let announcementBytes = 2 << 10
-        /// The highest revision that can be set.
+        /// The highest revision that a tree can start at or be explicitly advanced to: 2^60.
         public static let revision: Int64 = 1 << 60
 
         static func check<Number: Comparable>(

@@ -2,8 +2,10 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Snapshots. Each piece begins with the number of its section. Records come in an order in which adding them rebuilds
-/// all indexes: first those that are older than the history, then the history.
+/// Snapshot encoding and restoring. Each chunk begins with the number of its section.
+///
+/// Records are ordered so that adding them one by one rebuilds all indexes. Current records that predate the retained
+/// history come first. The history follows, with each older replaced record directly before its replacement.
 extension Tree {
     enum Section: UInt8 {
         case head = 1
@@ -12,11 +14,12 @@ extension Tree {
 
     enum Restoration {
         case notBegun
-        /// The section of the last piece, where the history begins, and the last event.
+        /// A restore is in progress. Stores the section of the previous chunk, the start of the history, and the
+        /// position of the last restored event.
         case reading(Section, historyStart: Position, last: Position?)
     }
 
-    /// The section of the next piece, and the element with which it goes on.
+    /// The section of the next chunk, and the element at which that chunk starts.
     private struct Cursor {
         var section: Section? = .head
         var lease: Int64?
@@ -26,7 +29,7 @@ extension Tree {
 
     private var historyStart: Position { records.events.first?.key ?? Position(revision: revision + 1) }
 
-    /// What the last piece has, so that a missing piece is noticed.
+    /// The totals in the final chunk, which a restore checks to detect missing chunks.
     private var totals: [Int64] { [records.keys.count, records.events.count, byteCount].map { Int64($0) } }
 
     public func snapshot() -> StateSnapshot? {
@@ -154,7 +157,8 @@ extension Tree {
 }
 
 extension SharedTree {
-    /// Writes elements until the piece is full. `next` is `nil` before the first element and after the last.
+    /// Writes elements, starting at `next`, until the chunk is full, and updates `next`. `next` is `nil` before the
+    /// first element and after the last element.
     fileprivate func fill(
         _ piece: inout ByteBuffer, from next: inout Key?, _ write: (Element, inout ByteBuffer) -> Void
     ) {

@@ -2,25 +2,30 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// What a tree says about itself, and about the clients that serve it to others.
+/// The status of a tree, and the announcements of clients, such as gateways, that serve the tree to other clients.
 extension Tree {
     /// The answer to `Query.status`.
     @_documentation(visibility: internal)
     public struct Status: Equatable, Sendable {
-        /// About how much memory the tree takes, with its history.
+        /// The approximate memory use of the tree in bytes, including its history.
         public var byteCount: Int
-        /// Whether it refuses puts for lack of room.
+        /// Whether the tree rejects puts because it exceeds `max-bytes`.
         public var isFull: Bool
-        /// The newest one is last.
+        /// The announcements of the active sessions, oldest first.
         public var announcements: [Announcement]
-        /// The settings with the present limits; `nil` from a node before 0.4.
+        /// The tree's current settings, or `nil` if the responding node is older than release 0.4.
         public var limits: Settings?
     }
 
-    /// What a client has said about itself. It is no key, and ends with the client's session.
+    /// Data that a client publishes about itself.
+    ///
+    /// An announcement is stored separately from the keys, and is removed when the client's session is closed or
+    /// expires.
     @_documentation(visibility: internal)
     public struct Announcement: Equatable, Sendable {
+        /// The session that published the announcement.
         public var session: SessionID
+        /// The published bytes, which the tree does not interpret.
         public var content: [UInt8]
     }
 

@@ -1,9 +1,9 @@
 import NIOCore
 
-/// Operations run in two passes. The first decides all conditions and checks the chosen operations, by the state before
-/// the command. The second runs them in order.
+/// Operations run in two passes. The first pass evaluates all conditions and validates the selected operations against
+/// the state before the command. The second pass runs those operations in order.
 extension Tree {
-    /// An operation that has passed the first pass.
+    /// An operation that the first pass has validated.
     private enum Step {
         case read(Read)
         case put(Put, kept: TreeRecord?)
@@ -16,22 +16,23 @@ extension Tree {
         var writes = false
         /// Whether the second pass reads, and so may exceed the budget.
         var reads = false
-        /// The keys that must exist in the end.
+        /// The owners of `whileExists` lifetimes, which must exist after the operation has run.
         var owners: [TreePath] = []
-        /// The revisions that reads name.
+        /// The revisions that reads explicitly request.
         var revisions: [Int64] = []
     }
 
-    /// Runs all of an operation, or nothing of it.
+    /// Runs an operation atomically. If this method throws, the tree is unchanged.
     mutating func perform(_ operation: Operation, mayWrite: Bool = true) throws(Refusal) -> Outcome {
         try operation.check()
         var plan = Plan()
-        // The order of the checks decides which of two refusals a client gets. It is that of etcd.
+        // The checks run in the same order as in etcd, so a request with two faults receives the same error.
         if case .put(let put) = operation, case .lease(let lease)? = put.lifetime { try leases.check(lease) }
         let step = try prepare(operation, &plan)
         for revision in plan.revisions { try checkReadable(revision) }
         guard mayWrite || !plan.writes else { throw Refusal(.invalid, "a query can't put or delete") }
-        // While this copy exists, each write copies its path through the indexes. So plain writes do without.
+        // Save the state for rollback only if the second pass can fail. While the copy exists, each write must copy the
+        // index nodes on its path.
         let before = plan.reads || !plan.owners.isEmpty ? (records, revision) : nil
         do throws(Refusal) {
             let outcome = try run(step, &plan.budget)
@@ -119,7 +120,7 @@ extension Tree {
         }
     }
 
-    /// Whether a test holds for each key of a range. If there is none, it gets `nil`.
+    /// Returns whether `test` holds for every key in `range`. If the range has no keys, returns `test(nil)`.
     private func holds(
         for range: KeyRange, _ budget: inout TreeBudget, bytesEach: Int, _ test: (TreeRecord?) -> Bool
     ) -> Bool {

@@ -1,15 +1,15 @@
 import FlotillaWire
 
-/// Triggers: positions in the history that have a name. Storing one makes no revision.
+/// Triggers, which the tree stores as named positions in its history. Updating a trigger does not create a revision.
 extension Tree {
     struct Trigger: SharedTreeElement {
-        /// The name, as bytes: the order of strings may differ between versions of Unicode.
+        /// The trigger's name. Stored as bytes because the order of strings may differ between Unicode versions.
         let key: Key
-        /// The text of its pattern. The position says nothing about other paths.
+        /// The text of the trigger's pattern. `position` is valid only for paths that match this pattern.
         let pattern: Key
-        /// The lease of the process that runs it, or that ran it last.
+        /// The lease of the process that most recently claimed the trigger.
         var lease: Lease
-        /// The first change that was not handled.
+        /// The position of the first change that the trigger has not handled.
         var position: Position
     }
 
@@ -40,7 +40,8 @@ extension Tree {
         triggers.put(trigger)
     }
 
-    /// Moves the triggers that have handled everything past a jump of the revision.
+    /// Moves every trigger that has handled all changes to the revision after `raised`. Called before the tree advances
+    /// to `raised` and discards its history.
     mutating func carryTriggers(over raised: Int64) {
         let all = triggers
         all.visit(from: nil) { trigger in
@@ -51,7 +52,8 @@ extension Tree {
         }
     }
 
-    /// The revision before the first change that a trigger has still to handle. Those that have lost their position don't count.
+    /// The revision before the oldest change that any trigger still has to handle. Ignores triggers whose position has
+    /// been compacted.
     var oldestRevisionForTriggers: Int64 {
         var oldest = revision
         triggers.visit(from: nil) { trigger in
@@ -61,7 +63,8 @@ extension Tree {
         return oldest
     }
 
-    /// How far the slowest trigger is behind, and how many have lost their position.
+    /// Metrics for the lag of the slowest trigger in revisions, and the number of triggers whose position has been
+    /// compacted.
     var triggerLag: [NamedValue] {
         var (lag, lost): (Int64, UInt64) = (0, 0)
         triggers.visit(from: nil) { trigger in
@@ -72,7 +75,7 @@ extension Tree {
         return [NamedValue("tree_trigger_lag_revisions", UInt64(lag)), NamedValue("tree_compacted_triggers", lost)]
     }
 
-    /// - Returns: whether there was such a trigger.
+    /// Deletes a trigger and returns whether the trigger existed.
     mutating func deleteTrigger(_ name: String) -> Bool {
         defer { triggers.remove(Key(name)) }
         return triggers[Key(name)] != nil

@@ -1,11 +1,13 @@
-/// Puts and deletes. They go into the next revision, until `finishRevision` ends it.
+/// Puts and deletions. Changes accumulate in the next revision until `finishRevision` completes that revision.
 extension Tree {
     private mutating func takePosition() -> Position {
         defer { changeCount += 1 }
         return Position(revision: revision + 1, place: changeCount)
     }
 
-    /// - Parameter kept: the record whose value or lifetime stays, if the put has none.
+    /// Adds a put to the revision in progress.
+    ///
+    /// - Parameter kept: The existing record, which supplies the value or lifetime if the put omits either.
     mutating func store(_ put: Put, keeping kept: TreeRecord?) {
         var header = TreeRecord.Header(.lasting, at: takePosition())
         var owner: [UInt8] = []
@@ -30,7 +32,7 @@ extension Tree {
         }
     }
 
-    /// Deletes a key that has a value.
+    /// Deletes a key, which must exist.
     mutating func remove(_ key: Key, as reason: TreeRecord.Kind) {
         var header = TreeRecord.Header(reason, at: takePosition())
         records.add(key) { old in
@@ -60,13 +62,14 @@ extension Tree {
         return found
     }
 
-    /// Deletes the keys whose owners have gone, and ends the revision if anything has changed.
+    /// Deletes the keys whose owners were deleted, and completes the revision if any key changed.
     ///
-    /// - Returns: how many changes it has.
+    /// - Returns: The number of changes in the revision.
     @discardableResult
     mutating func finishRevision() -> Int {
         var position = Position(revision: revision + 1)
-        // The loop also meets its own deletes. Each key goes once, so a cycle of owners ends.
+        // The loop also visits the deletions that it adds, so deletions cascade. Each key is deleted only once, so the
+        // loop terminates even if owners form a cycle.
         while records.ownedCount > 0, let gone = records.events[position]?.record {
             position = position.next
             guard !gone.isPut else { continue }

@@ -2,13 +2,16 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Keys and values in memory, with a history: for configuration and coordination.
+/// A state machine for configuration and coordination that stores keys, values and their history in memory.
 ///
-/// Each command that changes keys makes one *revision*. Clients can read earlier revisions, and ask for the changes
-/// since one, until these are *compacted*. A key can expire, or end with a lease or with another key.
+/// Each write or transaction that changes keys creates one *revision*. Clients can read an earlier revision, or request
+/// the changes since that revision, until the revision is *compacted*. A key's ``Lifetime`` can delete the key
+/// automatically after a duration, with a lease, or with another key.
 ///
-/// In version 1 the limits can change, and history stays for triggers and standbys whatever its age.
+/// Version 1 of the state machine allows the limits to be changed while the tree is running. Version 1 also retains
+/// history beyond ``Settings/historySeconds`` for triggers and standbys, subject to the size limits.
 public struct Tree: StateMachine, MachineWithScans {
+    /// The name under which nodes register this state machine: `tree`.
     public static var registryName: String { "tree" }
     public static var hasComparableSnapshots: Bool { true }
     public static var versions: ClosedRange<MachineVersion> { 0...1 }
@@ -22,19 +25,23 @@ public struct Tree: StateMachine, MachineWithScans {
     var announcements: [Announcement] = []
     /// The newest revision.
     var revision: Int64
-    /// How many changes the revision has that is being made. It is 0 between commands.
+    /// The number of changes in the revision in progress. Always 0 between commands.
     var changeCount: UInt32 = 0
-    /// The round that the next `tidy` must name. So the leader's ticks never start a second chain of them.
+    /// The round number that the next `tidy` command must carry to take effect. Each round can append the next round,
+    /// and this check prevents the leader's ticks from starting a second such chain.
     var tidyRound: Int64 = 0
     var restoration = Restoration.notBegun
 
-    /// A tree without keys.
+    /// Creates an empty tree with the given settings.
     public init(settings: Settings = Settings()) {
         self.settings = settings
         revision = settings.firstRevision
         history = History(startingAt: revision > 1 ? revision : -1)
     }
 
+    /// Creates an empty tree from the cluster's settings, or with the default settings if the cluster has none.
+    ///
+    /// - Throws: `WireError` if the settings are malformed or a value is outside its range.
     public init(configuration: MachineConfiguration) throws {
         let bytes = configuration.settings
         self.init(settings: bytes.readableBytes == 0 ? Settings() : try Settings(wholePiece: bytes))
@@ -78,9 +85,10 @@ public struct Tree: StateMachine, MachineWithScans {
         finishEntry(after: before, at: context.time, &effects)
     }
 
-    /// Raises the revision, which drops the history.
+    /// Advances the revision to `floor` and discards the history, unless the tree has already reached that revision.
     public mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext) {
-        // It is refused only if the revision is higher already.
+        // The call fails only if the tree has already reached `floor`. The floor is a time in microseconds, which is
+        // far below the revision limit.
         try? raiseRevision(to: Int64(clamping: floor))
     }
 
@@ -96,7 +104,8 @@ public struct Tree: StateMachine, MachineWithScans {
         }
     }
 
-    /// Does a bounded part of the work that no client waits for, and has the leader go on at once if more is left.
+    /// Performs a bounded amount of expiry and compaction. If work remains, asks the leader to append another `tidy`
+    /// command immediately.
     private mutating func tidy(at time: LeaderTime, _ effects: inout Effects) {
         tidyRound += 1
         let hasMoreExpiries = expire()

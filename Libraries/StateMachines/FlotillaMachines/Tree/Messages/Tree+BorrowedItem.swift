@@ -2,20 +2,20 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// An item whose key and value are valid only within the closure that gets it.
+    /// An item whose key and value are valid only inside the closure that receives the item.
     package struct BorrowedItem {
         package let key: UnsafeRawBufferPointer
         package let value: UnsafeRawBufferPointer
         package let version: Int64
         package let createRevision: Int64
         package let revision: Int64
-        /// 0 for any lifetime but a lease.
+        /// The ID of the key's lease, or 0 if the key has no lease.
         package private(set) var leaseID: Int64 = 0
     }
 }
 
 extension Tree.BorrowedItem {
-    /// Reads what `Tree.Item` writes.
+    /// Decodes an encoded `Tree.Item` without copying its bytes, and advances `rest` past the item.
     init(from rest: inout UnsafeRawBufferPointer) throws(WireError) {
         (key, value) = try (rest.takeBlock(), rest.takeBlock())
         (version, createRevision, revision) = try (rest.takeInteger(), rest.takeInteger(), rest.takeInteger())

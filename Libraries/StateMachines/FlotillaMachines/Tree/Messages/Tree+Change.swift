@@ -2,16 +2,18 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// Where a change is in the history.
+    /// The position of a change in the tree's history.
     @_documentation(visibility: internal)
     public struct Position: Comparable, WireCodable {
+        /// The revision that contains the change.
         public var revision: Int64
-        /// How many changes of the same revision come before it.
+        /// The zero-based index of the change within its revision.
         public var place: UInt32
 
+        /// Creates a position, by default at the start of `revision`.
         public init(revision: Int64, place: UInt32 = 0) { (self.revision, self.place) = (revision, place) }
 
-        /// The lowest position after this one.
+        /// The next position within the same revision.
         public var next: Position { Position(revision: revision, place: place &+ 1) }
 
         public static func < (left: Position, right: Position) -> Bool {
@@ -27,36 +29,45 @@ extension Tree {
         }
     }
 
-    /// A put or a delete of one key.
+    /// A put or a deletion of one key, as recorded in the tree's history.
     public struct Change: Equatable, Sendable {
-        /// Why a key has changed.
+        /// The reason why a key changed.
         public enum Cause: UInt8, Sendable {
+            /// A client created or updated the key.
             case put
-            /// A client has deleted it.
+            /// A client deleted the key.
             case deleted
-            /// Its time was over, or its lease has ended.
+            /// The key was deleted because its time to live elapsed, or because its lease expired or was revoked.
             case expired
-            /// The key of `Lifetime.whileExists` has gone.
+            /// The key was deleted together with its owner, the key named in ``Tree/Lifetime/whileExists(_:)``.
             case ownerGone
         }
 
+        /// The key that changed.
         public var key: Key
+        /// The position of the change in the history: its revision and its index within that revision.
         public var position: Position
+        /// The reason why the key changed.
         public var cause: Cause
-        /// The item before; `nil` for a new key.
+        /// The item before the change, or `nil` if the key did not exist.
+        ///
+        /// Also `nil` if the previous item has been compacted, or if a watch reports an existing item as part of its
+        /// initial state.
         public var old: Item?
-        /// The item after; `nil` if the key has gone.
+        /// The item after the change, or `nil` if the key was deleted.
         public var new: Item?
-        /// Set only if the same revision has changed the key before: the item one revision earlier, if there was one.
+        /// The item at the previous revision, or `.some(nil)` if the key did not exist then. Set only if the key had
+        /// already changed earlier in the same revision.
         var earlier: Item??
 
         /// The item one revision earlier. It differs from `old` if a transaction changes a key twice.
         package var beforeRevision: Item? { earlier ?? old }
         /// The key as a path.
         public var path: TreePath { TreePath(key: key) }
+        /// The revision that contains the change. All changes of one transaction have the same revision.
         public var revision: Int64 { position.revision }
 
-        /// Whether the item before is missing, because it was compacted.
+        /// Whether the key had a previous item that is missing from `old` because of compaction.
         package var lacksOld: Bool { old == nil && new?.version != 1 }
 
         var byteCount: Int {
@@ -64,17 +75,22 @@ extension Tree {
         }
     }
 
-    /// Asks for the changes in some ranges.
+    /// A request for the changes to a set of key ranges.
     @_documentation(visibility: internal)
     public struct ChangeRequest: Equatable, WireCodable {
+        /// The position at which to start reading the history, inclusive.
         public var start: Position
+        /// The key ranges whose changes are returned, at most `Tree.Limits.watchedRanges`.
         public var ranges: [KeyRange]
-        /// The most changes; 0 for a full page.
+        /// The maximum number of changes to return, or 0 for as many as fit in a page.
         public var limit: Int
-        /// Whether a node may hold the answer back while it would have no changes. This is one more byte behind the
-        /// query. Only `Tree.queryToRepeat` reads it, and nodes before 0.4 ignore it.
+        /// Whether a node may delay its response while there are no matching changes.
+        ///
+        /// The flag is encoded as an extra byte after the query. Only `Tree.queryToRepeat` reads the byte, and nodes
+        /// older than release 0.4 ignore it.
         package var waitsForNews = false
 
+        /// Creates a request for the changes to `ranges` at or after `start`.
         public init(from start: Position, in ranges: [KeyRange], limit: Int = 0) {
             (self.start, self.ranges, self.limit) = (start, ranges, limit)
         }
@@ -93,20 +109,21 @@ extension Tree {
         }
     }
 
-    /// Changes in the order of the history. A page may end within a revision.
+    /// One page of changes from the history. A page may end in the middle of a revision.
     @_documentation(visibility: internal)
     public struct ChangePage: Equatable, Sendable {
+        /// The matching changes, oldest first.
         public var changes: [Change]
-        /// Where to go on. No change before it is missing.
+        /// The start position for the next request. The page contains all requested changes before this position.
         public var next: Position
 
-        /// The newest revision of which no change is still to come.
+        /// The newest revision whose matching changes have all been returned.
         public var wholeRevision: Int64 { next.revision - 1 }
     }
 }
 
 extension Tree.Change: WireCodable {
-    /// An item as if it had just been created.
+    /// Creates a change that reports an existing item as if the item had just been created.
     package init(existing item: Tree.Item) {
         self.init(key: item.key, position: Tree.Position(revision: item.revision), cause: .put, new: item)
     }

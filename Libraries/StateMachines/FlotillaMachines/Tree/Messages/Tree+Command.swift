@@ -2,45 +2,51 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// What changes a tree.
+    /// A command that modifies a tree.
     @_documentation(visibility: internal)
     public enum Command: Equatable, Sendable {
+        /// Runs an operation atomically.
         case perform(Operation)
-        /// Starts a lease of at least two seconds.
+        /// Creates a lease. A duration of less than two seconds is increased to two seconds.
         case grant(Lease, seconds: Int64)
-        /// Renews leases. The outcome lists those that have not ended.
+        /// Renews leases. The outcome lists the renewed leases, and omits leases that no longer exist.
         case keepAlive([Lease])
-        /// Ends a lease, and deletes its keys in one revision.
+        /// Revokes a lease and deletes all its keys in one revision.
         case revoke(Lease)
-        /// Drops the history before a revision.
+        /// Discards the history before a revision.
         case compact(Int64)
-        /// Jumps to a higher revision, and drops the history before it.
+        /// Advances the tree to a higher revision and discards all earlier history.
         case raiseRevision(Int64)
-        /// Takes a trigger for as long as a lease lasts. The outcome is its position.
+        /// Claims a trigger for the duration of a lease, creating the trigger if necessary. The outcome is the
+        /// trigger's position.
         case claimTrigger(String, Lease, on: TreePattern)
-        /// Stores the position of a trigger.
+        /// Advances the stored position of a trigger that the lease has claimed. The position never moves backward.
         case moveTrigger(String, Lease, to: Position)
+        /// Deletes a trigger. The outcome is `deleted`, with a count of 0 if the trigger did not exist.
         case deleteTrigger(String)
-        /// The leader's own command for expiries and compaction.
+        /// Performs one round of expiry and compaction. The leader appends this command automatically.
         case tidy(round: Int64)
         /// Sets the `Announcement` of the client's session.
         case announce([UInt8])
     }
 
-    /// What reads a tree.
+    /// A query that reads a tree.
     @_documentation(visibility: internal)
     public enum Query: Equatable, Sendable {
-        /// Only the revisions that each answer has.
+        /// Reads only the current revision and the compacted revision, which every reply contains.
         case revision
-        /// The first page of a read.
+        /// Reads the first page of a key range.
         case page(Read)
-        /// An operation that writes nothing.
+        /// Runs a read-only operation. The query is rejected if it would execute a put or a delete.
         case perform(Operation)
+        /// Reads one page of changes from the history.
         case changes(ChangeRequest)
-        /// Leases by ascending IDs. The limit is at most `Limits.readRecords`.
+        /// Lists leases in ascending order of ID, starting at `from`. `limit` must not exceed
+        /// `Tree.Limits.readRecords`.
         case leases(from: Lease, limit: Int)
-        /// A page of the keys of a lease.
+        /// Reads one page of the keys that are attached to a lease, without their values.
         case keys(of: Lease, from: Key)
+        /// Reads the tree's size, settings and announcements.
         case status
     }
 }

@@ -2,13 +2,16 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// A condition of a transaction. It is about the state before the command, and must hold for each key of its range.
+    /// A condition that selects the branch of a transaction.
+    ///
+    /// The condition is evaluated against the state before the command, and must hold for every key in its range.
     @_documentation(visibility: internal)
     public enum Condition: Equatable, Sendable {
-        /// A number of an item.
+        /// A numeric field of an item: its version, creation revision, last modification revision, or lease ID (0
+        /// without a lease).
         public enum Field: UInt8, Sendable { case version, createRevision, revision, lease }
 
-        /// How an item compares with what the condition names.
+        /// A comparison operator, with the stored field or value on the left and the condition's operand on the right.
         public enum Relation: UInt8, Sendable {
             case equal, greater, less, notEqual
 
@@ -22,11 +25,12 @@ extension Tree {
             }
         }
 
-        /// Compares a number. In a range without keys it is 0.
+        /// Compares a numeric field with a number. If the range contains no keys, the field is treated as 0.
         case number(KeyRange, Field, Relation, Int64)
-        /// Compares the value. It fails in a range without keys.
+        /// Compares the value with the given bytes. The condition is false if the range contains no keys.
         case value(KeyRange, Relation, ByteBuffer)
-        /// Nothing was put or deleted after a revision. It fails if the history is too short to tell.
+        /// Requires that no key in the range was put or deleted after a revision. The condition is false if the
+        /// retained history does not reach back to that revision.
         case unchanged(KeyRange, since: Int64)
     }
 }

@@ -2,17 +2,23 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// A key with its value.
+    /// A key in a tree, with its value and metadata.
+    ///
+    /// When a transaction reads its own uncommitted put, the item's version and both revisions are 0.
     public struct Item: Equatable, Sendable {
+        /// The key as bytes.
         public var key: Key
+        /// The stored value. Empty if the read requested only keys.
         public var value: ByteBuffer
-        /// How often the key was put since it was created. The first put makes version 1.
+        /// The number of puts since the key was created. A new key has version 1, even if the key existed earlier and
+        /// was deleted.
         public var version: Int64
         /// The revision that created the key.
         public var createRevision: Int64
-        /// The revision of its last put.
+        /// The revision of the key's most recent put.
         public var revision: Int64
-        /// The lifetime that it was given.
+        /// The lifetime that was assigned to the key. For `seconds`, this is the original duration, not the remaining
+        /// time.
         public var lifetime: Lifetime
 
         /// The key as a path.
@@ -21,42 +27,52 @@ extension Tree {
         package var byteCount: Int { key.bytes.count + value.readableBytes + lifetime.byteCount + 128 }
     }
 
-    /// When a key goes by itself.
+    /// A rule that determines when a key is deleted automatically.
     public enum Lifetime: Equatable, Sendable {
-        /// Never.
+        /// The key is never deleted automatically.
         case forever
-        /// When the lease ends.
+        /// The key is deleted when the lease expires or is revoked. The put is rejected if the lease does not exist.
         case lease(Lease)
-        /// So many seconds after the put, and never earlier.
+        /// The key expires the given number of seconds after the put.
+        ///
+        /// The key can be deleted late, for example after a leader change, but never early. The duration must be
+        /// between 1 and ``Tree/Limits/lifetimeSeconds``.
         case seconds(Int)
-        /// In the revision in which this other key goes.
+        /// The key is deleted in the same revision as another key, its *owner*.
+        ///
+        /// The write is rejected unless the owner exists at the end of the put or transaction. A key cannot own itself.
         case whileExists(TreePath)
 
         var byteCount: Int { if case .whileExists(let owner) = self { owner.key.bytes.count } else { 0 } }
     }
 
-    /// A lease. It ends with all its keys unless it is renewed in time.
+    /// A reference to a lease, which keeps its attached keys alive as long as a client renews the lease.
+    ///
+    /// When the lease expires or is revoked, the tree deletes all attached keys in one revision.
     public struct Lease: Hashable, WireCodable {
-        /// Any number but 0. The client chooses it.
+        /// The lease's ID, a nonzero number chosen by the client.
         public var id: Int64
 
+        /// Creates a reference to the lease with the given ID. This initializer does not grant a lease.
         public init(id: Int64) { self.id = id }
         public func encode(into buffer: inout ByteBuffer) { buffer.writeLittle(id) }
         public init(from reader: inout WireReader) throws(WireError) { id = try reader.integer() }
     }
 
-    /// A lease that has not ended.
+    /// The duration and remaining time of an active lease.
     @_documentation(visibility: internal)
     public struct LeaseState: Equatable, Sendable {
+        /// The lease that this state describes.
         public var lease: Lease
-        /// For how long each renewal holds.
+        /// The number of seconds for which the lease remains valid after each renewal.
         public var seconds: Int64
+        /// The number of seconds until the lease expires unless it is renewed.
         public var secondsLeft: Int64
     }
 }
 
 extension Tree.Item {
-    /// A delete, for protocols that show it as an item.
+    /// Creates a placeholder for a deleted key, for protocols that represent a deletion as an item.
     package init(deleted key: Tree.Key, at revision: Int64) {
         self.init(key: key, value: ByteBuffer(), version: 0, createRevision: 0, revision: revision, lifetime: .forever)
     }
@@ -71,12 +87,12 @@ extension Tree.Item: WireCodable {
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
-        // The value is copied. A slice would keep its whole page in memory, for as long as a projection has it.
+        // Copy the value. A slice would keep the whole page in memory for as long as a projection retains the value.
         try self.init(sharing: &reader)
         value = value.withUnsafeReadableBytes { ByteBuffer(bytes: $0) }
     }
 
-    /// The value is a slice of the reader's bytes.
+    /// Decodes an item whose value shares memory with the reader's buffer.
     init(sharing reader: inout WireReader) throws(WireError) {
         self.init(
             key: try reader.treeKey(), value: try reader.treeValue(),

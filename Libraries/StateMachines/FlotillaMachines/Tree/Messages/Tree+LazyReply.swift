@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// A reply whose page keeps its items encoded, so that they can be passed on without an allocation for each.
+    /// A reply that leaves the items of its page encoded, so that they can be forwarded without an allocation per item.
     package struct LazyReply: Sendable {
         package private(set) var withoutItems: Reply
         package private(set) var itemCount = 0
@@ -24,7 +24,7 @@ extension Tree {
 
         package var itemByteCount: Int { items?.readableBytes ?? 0 }
 
-        /// Decodes the items too. Each value keeps all bytes of the reply in memory.
+        /// Returns the reply with its items decoded. Each value retains the buffer of the entire reply.
         package func whole() throws(WireError) -> Reply {
             guard let items, case .page(var page) = withoutItems.outcome else { return withoutItems }
             var (reply, reader) = (withoutItems, WireReader(items))
@@ -37,7 +37,7 @@ extension Tree {
             if let items { _ = try Self.visit(count, in: items, body) }
         }
 
-        /// - Returns: the length of these items.
+        /// Calls `body` for the first `count` items in `bytes`, and returns their total encoded length.
         private static func visit(_ count: Int, in bytes: ByteBuffer, _ body: (BorrowedItem) -> Void) throws -> Int {
             try bytes.withUnsafeReadableBytes { all in
                 var rest = all

@@ -2,52 +2,68 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// Something that takes effect as a whole, in at most one revision.
+    /// A read, write or transaction that runs atomically and creates at most one revision.
     @_documentation(visibility: internal)
     public enum Operation: Equatable, Sendable {
+        /// Reads a range of keys. The operation is rejected if the result exceeds the tree's read limits.
         indirect case read(Read)
+        /// Stores a value under a key.
         case put(Put)
+        /// Deletes a range of keys.
         case delete(Delete)
+        /// Evaluates conditions and runs one of two lists of operations.
         case transaction(Transaction)
     }
 
-    /// Stores a value.
+    /// An operation that stores a value under a key.
     @_documentation(visibility: internal)
     public struct Put: Equatable, Sendable {
+        /// The key to write, which must not be empty.
         public var key: Key
-        /// `nil` keeps the value. The key must exist then.
+        /// The new value, or `nil` to keep the current value. With `nil`, the key must exist.
         public var value: ByteBuffer?
-        /// `nil` keeps the lifetime, which does not begin again. The key must exist then.
+        /// The new lifetime, or `nil` to keep the current lifetime without restarting it. With `nil`, the key must
+        /// exist.
         public var lifetime: Lifetime?
-        /// Whether the outcome has the item before.
+        /// Whether the outcome includes the item that the put replaced.
         public var wantsPrevious: Bool
 
+        /// Creates a put. By default, the key never expires.
         public init(_ key: Key, _ value: ByteBuffer?, lifetime: Lifetime? = .forever, wantsPrevious: Bool = false) {
             (self.key, self.value, self.lifetime, self.wantsPrevious) = (key, value, lifetime, wantsPrevious)
         }
     }
 
-    /// Deletes a range of keys.
+    /// An operation that deletes a range of keys.
     @_documentation(visibility: internal)
     public struct Delete: Equatable, Sendable {
+        /// The keys to delete.
         public var range: KeyRange
-        /// Only so many keys, the first ones; 0 for all.
+        /// The maximum number of keys to delete, in ascending key order, or 0 for no limit.
         public var limit: Int
-        /// Whether the outcome has the deleted items.
+        /// Whether the outcome includes the deleted items.
         public var wantsPrevious: Bool
 
+        /// Creates an operation that deletes the keys in `range`.
         public init(_ range: KeyRange, limit: Int = 0, wantsPrevious: Bool = false) {
             (self.range, self.limit, self.wantsPrevious) = (range, limit, wantsPrevious)
         }
     }
 
-    /// Runs some operations if all conditions hold, and others if not. No key may be put twice, or put and deleted.
+    /// An operation that runs `success` if all conditions hold, and otherwise runs `failure`.
+    ///
+    /// A branch must not put a key twice, or both put and delete a key. As in etcd, deleting a range without an upper
+    /// bound is exempt from this rule.
     @_documentation(visibility: internal)
     public struct Transaction: Equatable, Sendable {
+        /// The conditions, which are evaluated against the state before the command.
         public var conditions: [Condition]
+        /// The operations to run, in order, if all conditions hold.
         public var success: [Operation]
+        /// The operations to run, in order, if any condition is false.
         public var failure: [Operation]
 
+        /// Creates a transaction. A transaction without conditions always runs `success`.
         public init(if conditions: [Condition] = [], then success: [Operation], else failure: [Operation] = []) {
             (self.conditions, self.success, self.failure) = (conditions, success, failure)
         }
@@ -82,7 +98,9 @@ extension Tree.Operation: WireCodable {
         self = try Self.decode(from: &reader, depth: 0, room: &room)
     }
 
-    /// - Parameter room: how many more conditions and operations are allowed.
+    /// Decodes an operation and its nested operations.
+    ///
+    /// - Parameter room: The remaining number of conditions and operations that may be decoded.
     private static func decode(from reader: inout WireReader, depth: Int, room: inout Int) throws(WireError) -> Self {
         guard depth <= Tree.Limits.depth, room >= 0 else {
             throw WireError(.limit, "a transaction exceeds Tree.Limits.depth or Tree.Limits.operations")
@@ -114,7 +132,8 @@ extension Tree.Operation: WireCodable {
 }
 
 extension Tree.Item {
-    /// What a transaction sees of its own write; `nil` unless that puts a value.
+    /// Creates the item that a transaction sees when reading its own uncommitted write. Returns `nil` unless
+    /// `operation` puts a value.
     package init?(uncommitted operation: Tree.Operation) {
         guard case .put(let put) = operation, let value = put.value else { return nil }
         self.init(

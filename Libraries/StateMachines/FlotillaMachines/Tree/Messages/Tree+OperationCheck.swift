@@ -1,7 +1,8 @@
 import NIOCore
 
 extension Tree.Operation {
-    /// Checks what does not depend on the state. The client does so before it sends, and the machine again.
+    /// Validates the rules that do not depend on the tree's state. The client calls this method before sending an
+    /// operation, and the state machine calls it again.
     package func check() throws(Tree.Refusal) {
         var size = OperationSize()
         try size.add(self, depth: 0)
@@ -11,7 +12,7 @@ extension Tree.Operation {
     }
 }
 
-/// Compares an operation with the limits.
+/// Accumulates the size of an operation and checks the size against `Tree.Limits`.
 private struct OperationSize {
     private typealias Limits = Tree.Limits
 
@@ -72,7 +73,7 @@ private struct OperationSize {
     }
 }
 
-/// The keys that one branch of a transaction may write. It refuses the same duplicates as etcd.
+/// The keys that one branch of a transaction may write. Rejects the same duplicate writes as etcd.
 private struct WrittenKeys {
     private var puts: Set<Tree.Key> = []
     private var deletes: Set<Tree.Key> = []
@@ -85,7 +86,7 @@ private struct WrittenKeys {
     }
 
     init(_ operations: [Tree.Operation]) throws(Tree.Refusal) {
-        // A key may be put again after a delete without an end.
+        // Deleting a range without an upper bound does not conflict with a put.
         for case .delete(let delete) in operations where delete.range.end != nil {
             if delete.range.isSingleKey { deletes.insert(delete.range.start) } else { ranges.append(delete.range) }
         }
@@ -99,7 +100,8 @@ private struct WrittenKeys {
         for case .put(let own) in operations { try put(own.key) }
     }
 
-    /// The refusal names no key, since the order of a set differs between members.
+    /// Records a put, or throws if the key is already written. The error must not name the key, because callers iterate
+    /// over sets, whose order differs between members.
     private mutating func put(_ key: Tree.Key) throws(Tree.Refusal) {
         if puts.insert(key).inserted, !deletes.contains(key), !ranges.contains(where: { $0.contains(key) }) { return }
         throw Tree.Refusal(.duplicateKey, "a transaction puts a key twice, or puts and deletes it")

@@ -2,49 +2,62 @@ import FlotillaWire
 import NIOCore
 
 extension Tree {
-    /// Reads a range of keys.
+    /// A request to read a range of keys, with optional filters and sorting.
     @_documentation(visibility: internal)
     public struct Read: Equatable, Sendable {
-        /// What a read returns.
+        /// The kind of result that a read returns.
         public enum Content: UInt8, Sendable {
+            /// Items with their values.
             case values
             /// Items with empty values.
             case keys
-            /// The number of all keys in the range, whatever the limit and the filters are.
+            /// Only the number of keys in the range. The limit and the filters are ignored.
             case count
         }
 
+        /// The keys to read.
         public var range: KeyRange
+        /// Whether to return values, only keys, or only a count.
         public var content: Content
-        /// 0 for the present.
+        /// The revision at which to read, or 0 for the current revision.
         public var revision: Int64
-        /// The most items, after filtering and sorting; 0 for no limit.
+        /// The maximum number of items after filtering and sorting, or 0 for no limit.
         public var limit: Int
-        /// Leaves out the keys that don't match. Keys that are too long for a path stay: the caller must match them.
+        /// A pattern that the returned keys must match.
+        ///
+        /// Keys longer than `Tree.Limits.pathBytes` bypass this filter, so the caller must match those keys.
         public var pattern: TreePattern?
-        /// Of the keys that are equal up to the first `/` at or after this offset, only the first is returned.
+        /// A byte offset that limits the result to one key per subtree.
+        ///
+        /// Among keys that are identical through the first `/` at or after this offset, only the first key is returned.
         public var branchOffset: Int?
-        /// Leaves out the keys that were last put at other revisions.
+        /// Restricts the result to keys whose most recent put is in this range of revisions.
         public var revisions: ClosedRange<Int64> = 0...Int64.max
-        /// Leaves out the keys that were created at other revisions.
+        /// Restricts the result to keys that were created in this range of revisions.
         public var createRevisions: ClosedRange<Int64> = 0...Int64.max
-        /// `nil` for ascending keys. With another order, the whole range must fit into one answer.
+        /// The sort order, or `nil` for ascending key order. If an order is set, the whole range must fit in one
+        /// response.
         public var order: Order?
 
+        /// Creates a read without filters, in ascending key order.
         public init(_ range: KeyRange, _ content: Content = .values, at revision: Int64 = 0, limit: Int = 0) {
             (self.range, self.content, self.revision, self.limit) = (range, content, revision, limit)
         }
     }
 
-    /// An order of items. Equal ones come by ascending keys.
+    /// A sort order for items. Items that compare equal are returned in ascending key order.
     @_documentation(visibility: internal)
     public struct Order: Equatable, WireCodable {
-        /// What items are sorted by.
+        /// A field by which items can be sorted. Each case corresponds to the property of `Tree.Item` with the same
+        /// name.
         public enum Field: UInt8, Sendable { case key, version, createRevision, revision, value }
 
+        /// The field to sort by.
         public var field: Field
+        /// Whether the highest value comes first.
         public var isDescending: Bool
 
+        /// Creates a sort order, which is ascending by default.
         public init(by field: Field, isDescending: Bool = false) {
             (self.field, self.isDescending) = (field, isDescending)
         }
@@ -73,13 +86,15 @@ extension Tree {
         }
     }
 
-    /// The result of a read, or a part of it.
+    /// One page of the result of a read.
     @_documentation(visibility: internal)
     public struct Page: Equatable, Sendable {
+        /// The items of this page. Empty if the read requested only a count.
         public var items: [Item] = []
-        /// The number of items, or of the keys that were counted.
+        /// The number of items in this page or, for a count, the number of keys in the part of the range that the page
+        /// covers.
         public var count = 0
-        /// Whether the limit has cut something off.
+        /// Whether matching items were omitted because of the read's `limit`.
         public var isCut = false
         /// The key with which the next page begins; `nil` after the last page.
         public var next: Key?

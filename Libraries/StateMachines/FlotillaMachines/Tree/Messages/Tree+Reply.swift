@@ -5,40 +5,64 @@ extension Tree {
     /// The reply to a command, or the answer to a query.
     @_documentation(visibility: internal)
     public struct Reply: Equatable, Sendable {
-        /// The tree's newest revision. After a write, it is the one that the write has made.
+        /// The tree's current revision. After a write that changed keys, this is the revision that the write created.
         public var revision: Int64
-        /// The oldest revision that can be read; 0 before the first compaction.
+        /// The oldest revision that can be read, or 0 if the tree started at revision 1 and has never been compacted.
         public var compactedRevision: Int64
+        /// The result of the command or query.
         public var outcome: Outcome
     }
 
-    /// What has come of a command, a query or an operation.
+    /// The result of a command, a query or an operation.
     @_documentation(visibility: internal)
     public enum Outcome: Equatable, Sendable {
+        /// The request succeeded and has no further result.
         case done
+        /// A put succeeded. `previous` is the replaced item, if the key existed and the put set `wantsPrevious`.
         case stored(previous: Item?)
+        /// The number of deleted keys or triggers. `previous` contains the deleted items if the delete set
+        /// `wantsPrevious`.
         case deleted(count: Int, previous: [Item])
+        /// One page of the result of a read.
         case page(Page)
-        /// Whether the conditions have held, and an outcome for each operation of that branch.
+        /// Whether all conditions of a transaction held, and the outcome of each operation in the branch that ran.
         case transaction(succeeded: Bool, [Outcome])
+        /// The leases that were granted, renewed or listed.
         case leases([LeaseState])
+        /// One page of changes from the history.
         case changes(ChangePage)
+        /// The position of the first change that the claimed trigger has not handled.
         case position(Position)
+        /// The tree's size, settings and announcements.
         case status(Status)
-        /// Nothing has changed.
+        /// The request was rejected and had no effect.
         case refused(Refusal)
     }
 
-    /// Why a tree has refused a request.
+    /// An error that describes why a tree rejected a request.
     @_documentation(visibility: internal)
     public struct Refusal: Error, Equatable, Sendable {
-        /// The kinds of refusals.
+        /// The category of a rejection.
+        ///
+        /// - `invalid`: An argument is not valid.
+        /// - `tooLarge`: The request exceeds one of `Tree.Limits`.
+        /// - `full`: The tree has exceeded `max-bytes`.
+        /// - `compacted`: The revision has already been compacted.
+        /// - `futureRevision`: The tree has not reached the revision.
+        /// - `duplicateKey`: A transaction puts a key twice, or both puts and deletes a key.
+        /// - `keyNotFound`: A required key or trigger does not exist.
+        /// - `ownerNotFound`: The owner of a `whileExists` lifetime does not exist.
+        /// - `leaseNotFound`: The lease was never granted, has expired or was revoked.
+        /// - `leaseExists`: A lease with the same ID already exists.
+        /// - `triggerTaken`: Another active lease has claimed the trigger.
         public enum Reason: UInt8, Sendable {
             case invalid, tooLarge, full, compacted, futureRevision, duplicateKey, keyNotFound, ownerNotFound
             case leaseNotFound, leaseExists, triggerTaken
         }
 
+        /// The category of the rejection.
         public var reason: Reason
+        /// A human-readable explanation.
         public var message: String
 
         init(_ reason: Reason, _ message: String) { (self.reason, self.message) = (reason, message) }
@@ -77,9 +101,9 @@ extension Tree.Reply: WireCodable {
     }
 }
 
-/// Pages are long, so they can be written without a copy of each value.
+/// Support for encoding a large page directly from the stored records, without an intermediate copy of each value.
 extension Tree.Reply {
-    /// Writes what comes before the items, if the outcome is a page.
+    /// Writes the part of a page reply that precedes the items. Ignores `outcome`.
     func encodePageHead(itemCount: Int, into buffer: inout ByteBuffer) {
         buffer.writeMultipleIntegers(
             revision, compactedRevision, Tree.Outcome.pageTag, UInt32(itemCount), endianness: .little)

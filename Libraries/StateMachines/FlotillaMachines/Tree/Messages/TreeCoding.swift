@@ -1,7 +1,7 @@
 import FlotillaWire
 import NIOCore
 
-/// The fields that the messages and snapshots of a tree are made of.
+/// Encoders for the fields of a tree's messages and snapshots.
 extension ByteBuffer {
     mutating func write(tag: UInt8) { writeLittle(tag) }
 
@@ -12,7 +12,7 @@ extension ByteBuffer {
 
     mutating func write(number: Int) { writeLittle(Int64(number)) }
 
-    /// Writes numbers with one check of the buffer.
+    /// Writes several integers with a single capacity check.
     @inline(__always)
     mutating func write(numbers: Int64...) {
         writeInPlace(atMost: 8 * numbers.count) { room in
@@ -55,19 +55,20 @@ extension WireReader {
 
     mutating func number() throws(WireError) -> Int { Int(clamping: try integer(as: Int64.self)) }
 
-    /// A number that is not negative, and so low that sums of a few don't overflow.
+    /// Reads an integer between 0 and 2^61. The bound ensures that adding a few such integers cannot overflow.
     mutating func counter() throws(WireError) -> Int64 {
         let number: Int64 = try integer()
         guard (0...1 << 61).contains(number) else { throw WireError(.limit, "the number \(number) is out of range") }
         return number
     }
 
-    /// The end of a range may have one byte more than a key.
+    /// Reads a key. Allows one byte more than the key limit, because the upper bound of a range can need that byte.
     mutating func treeKey() throws(WireError) -> Tree.Key { Tree.Key(try bytes(limit: Tree.Limits.keyBytes + 1)) }
 
     mutating func optionalKey() throws(WireError) -> Tree.Key? { try bool() ? try treeKey() : nil }
 
-    /// The machine refuses a long value in its reply, which names the limit.
+    /// Reads a value. Accepts values that are too long, so that the state machine can reject them with a reply that
+    /// names the limit.
     mutating func treeValue() throws(WireError) -> ByteBuffer { try block(limit: Limits.commandBytesMax) }
 
     mutating func optional<Value: WireCodable>() throws(WireError) -> Value? {

@@ -1,4 +1,7 @@
-/// Builds a `TreePath` or a `TreePattern`. Interpolated text stays text: its `/`, `*` and `%` are percent-encoded.
+/// The string interpolation that builds a ``TreePath`` or a ``TreePattern``.
+///
+/// The characters `/`, `*` and `%` in interpolated text are percent-encoded, so user input cannot add path components
+/// or wildcards. The compiler uses this type for interpolated literals; you do not need to create an instance.
 public struct TreeInterpolation: StringInterpolationProtocol {
     /// A byte, or `wildcard`.
     typealias Token = UInt16
@@ -12,19 +15,21 @@ public struct TreeInterpolation: StringInterpolationProtocol {
     private(set) var tokens: [Token] = []
     private var hasBadPath = false
 
+    /// Creates an empty interpolation with capacity for a literal of the given size.
     public init(literalCapacity: Int, interpolationCount: Int) {
         tokens.reserveCapacity(literalCapacity + 16 * interpolationCount)
     }
 
     init(_ text: String) { appendLiteral(text) }
 
+    /// Appends literal text, in which `/` separates components and `*` is a wildcard.
     public mutating func appendLiteral(_ literal: String) {
-        // Two wildcards around an empty text must not become `**`.
+        // Two wildcards around an empty interpolated string must not combine into `**`.
         if tokens.last == Self.wildcard, literal.utf8.first == UInt8(ascii: "*") { tokens.removeLast() }
         for byte in literal.utf8 { tokens.append(byte == UInt8(ascii: "*") ? Self.wildcard : Token(byte)) }
     }
 
-    /// Adds text to the current part.
+    /// Appends a value's description to the current path component, percent-encoding `/`, `*` and `%`.
     public mutating func appendInterpolation(_ text: some CustomStringConvertible) {
         for byte in text.description.utf8 {
             if byte <= Self.slash, let escape = Self.escapes.first(where: { $0.byte == byte }) {
@@ -35,14 +40,14 @@ public struct TreeInterpolation: StringInterpolationProtocol {
         }
     }
 
-    /// Adds all parts of a path.
+    /// Appends all components of a path, preserving its separators and escapes.
     public mutating func appendInterpolation(_ path: TreePath) {
         if !path.isWellFormed { hasBadPath = true }
         if tokens.last == Token(Self.slash), path.key.bytes.first == Self.slash { tokens.removeLast() }
         tokens += path.key.bytes.map { Token($0) }
     }
 
-    /// Whether it begins with `/` and has no empty part.
+    /// Whether the text begins with `/`, has no empty component, and includes no malformed interpolated path.
     var isWellFormed: Bool {
         let slash = Token(Self.slash)
         return !hasBadPath && tokens.first == slash && tokens.last != slash
@@ -53,7 +58,8 @@ public struct TreeInterpolation: StringInterpolationProtocol {
         tokens.map { UInt8(exactly: $0) ?? UInt8(ascii: "*") }
     }
 
-    /// The byte whose escape is at the start of some bytes.
+    /// Decodes the escape sequence at the start of `bytes`. Returns `nil` if `bytes` does not start with one of
+    /// `escapes`.
     static func escapedByte(at bytes: ArraySlice<UInt8>) -> UInt8? {
         bytes.first == UInt8(ascii: "%") ? escapes.first { bytes.starts(with: $0.code) }?.byte : nil
     }

@@ -1,24 +1,32 @@
-/// A key of a tree whose parts each follow a `/`, such as `"/users/\(name)/mail"`.
+/// A hierarchical key in a tree, such as `"/users/\(name)/mail"`.
 ///
-/// Interpolated text never adds a part. A call throws if its path has an empty part or a wildcard.
+/// Each component of a path is preceded by `/`. Interpolated text is escaped, so the text never adds a component.
+/// Interpolating another `TreePath` adds all components of that path.
+///
+/// Creating a path never fails. Instead, a call that uses the path throws if the path does not begin with `/`, has an
+/// empty component, contains a wildcard, or is longer than ``Tree/Limits/pathBytes``.
 public struct TreePath: ExpressibleByStringInterpolation, Hashable, Comparable, Sendable, CustomStringConvertible {
-    /// The bytes that are stored.
+    /// The key under which the tree stores the path, including separators and escapes.
     public let key: Tree.Key
     let isWellFormed: Bool
 
-    /// The parent of all paths. It has no value. The literal `"/"` is the same.
+    /// The ancestor of all paths, also written as `"/"`. The root cannot have a value.
     public static let root = TreePath(key: Tree.Key([]))
 
-    /// Any key, also one that is not written like a path.
+    /// Creates a path from an arbitrary key, which does not need to follow the path syntax.
     public init(key: Tree.Key) { (self.key, isWellFormed) = (key, true) }
 
-    /// A whole path, with its slashes and escapes. Don't build that text from a user's input: interpolate instead.
+    /// Creates a path from a string that already contains its separators and escapes.
+    ///
+    /// This initializer escapes nothing. To include user input in a path, use an interpolated path literal instead.
     public init(encoded text: String) {
         self = text == "/" ? .root : TreePath(stringInterpolation: TreeInterpolation(text))
     }
 
+    /// Creates a path from a string literal, such as `"/config/mail"`.
     public init(stringLiteral text: String) { self.init(encoded: text) }
 
+    /// Creates a path from an interpolated literal, escaping the interpolated text.
     public init(stringInterpolation text: TreeInterpolation) {
         key = Tree.Key(TreeInterpolation.bytes(of: text.tokens))
         isWellFormed =
@@ -26,7 +34,7 @@ public struct TreePath: ExpressibleByStringInterpolation, Hashable, Comparable, 
             && key.bytes.count <= Tree.Limits.pathBytes
     }
 
-    /// The text of each part, as it was interpolated.
+    /// The components of the path, with the escapes for `/`, `*` and `%` decoded.
     public var parts: [String] {
         key.bytes.split(separator: TreeInterpolation.slash).map { part in
             var (rest, bytes) = (part, [UInt8]())
@@ -46,7 +54,7 @@ public struct TreePath: ExpressibleByStringInterpolation, Hashable, Comparable, 
     public static func == (left: TreePath, right: TreePath) -> Bool { left.key == right.key }
     public func hash(into hasher: inout Hasher) { hasher.combine(key) }
 
-    /// The keys below it.
+    /// The key range that contains all descendants of the path, excluding the path itself.
     package var descendants: Tree.KeyRange { Tree.KeyRange(prefix: key.bytes + [TreeInterpolation.slash]) }
 
     package func check() throws(Tree.Refusal) {
@@ -60,7 +68,8 @@ public struct TreePath: ExpressibleByStringInterpolation, Hashable, Comparable, 
 }
 
 extension Tree.Key {
-    /// The first key above all that equal this one through its first `/` from an offset on; `nil` without such a `/`.
+    /// Returns the first key after the subtree whose prefix ends with this key's first `/` at or after `offset`.
+    /// Returns `nil` if there is no such `/`.
     func endOfSubtree(at offset: Int) -> Tree.Key? {
         bytes.dropFirst(offset).firstIndex(of: TreeInterpolation.slash).map {
             Tree.Key(bytes[..<$0] + [TreeInterpolation.slash + 1])

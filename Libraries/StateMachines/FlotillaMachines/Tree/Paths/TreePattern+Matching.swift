@@ -1,15 +1,16 @@
 extension TreePattern {
     private typealias Text = ArraySlice<UInt8>
 
-    /// Whether a path matches.
+    /// Returns whether the entire path matches the pattern.
     public func matches(_ path: TreePath) -> Bool {
         var steps = 0
         return matches(Self.parts(of: path.key), &steps)
     }
 
-    /// Matches a key during a scan. Keys that are too long for a path pass, since they could take too long.
+    /// Returns whether a scan should include `key`. Keys that exceed the path length limit are always included, because
+    /// matching them could take too long.
     ///
-    /// - Parameter next: set to a higher key if none before that can match.
+    /// - Parameter next: After a mismatch, set to the next key that could match, if the scan can skip ahead.
     func mayMatch(_ key: Tree.Key, next: inout Tree.Key?, _ budget: inout TreeBudget) -> Bool {
         guard key.bytes.count <= Tree.Limits.pathBytes else { return true }
         let texts = Self.parts(of: key)
@@ -31,7 +32,7 @@ extension TreePattern {
             let fixed = TreeInterpolation.bytes(of: part.prefix { $0 != TreeInterpolation.wildcard })
             let lowest = Tree.Key(key.bytes[..<text.startIndex] + fixed)
             if key < lowest { return lowest }
-            // Once the keys are past the fixed start of the part, no sibling can match either.
+            // Once the scan has passed the component's literal prefix, no later sibling can match.
             return key.endOfSubtree(at: text.starts(with: fixed) ? text.startIndex : max(0, text.startIndex - 1))
         }
         return texts.count > parts.count ? key.endOfSubtree(at: texts[parts.count - 1].startIndex) : nil
@@ -44,7 +45,7 @@ extension TreePattern {
         }
     }
 
-    /// A wildcard never ends within an escape.
+    /// Matches one path component. A wildcard consumes an escape sequence as a whole.
     private static func matches(_ part: Part, _ text: Text, _ steps: inout Int) -> Bool {
         match(
             part.indices, text.indices, isWild: { part[$0] == TreeInterpolation.wildcard },
@@ -55,8 +56,8 @@ extension TreePattern {
             })
     }
 
-    /// Matches bytes or parts, by their positions. After a mismatch only the last wildcard takes more, so the time is at
-    /// most the product of the two lengths.
+    /// Matches a sequence of bytes or path components, which the closures access by index. A mismatch backtracks only
+    /// to the most recent wildcard, so the running time is bounded by the product of the two lengths.
     @inline(__always)
     private static func match(
         _ pattern: Range<Int>, _ text: Range<Int>, isWild: (Int) -> Bool, width: (Int) -> Int,

@@ -1,16 +1,20 @@
 import FlotillaWire
 import NIOCore
 
-/// A path with wildcards, such as `"/users/\(name)/**"`.
+/// A path with wildcards that selects keys in a tree, such as `"/users/\(name)/**"`.
 ///
-/// `*` is any text within one part. A part `**` is any number of parts, also none. Interpolated text is never a wildcard.
+/// `*` matches any text within one path component. The component `**` matches zero or more components. Interpolated
+/// text is escaped, and never acts as a wildcard.
+///
+/// Creating a pattern never fails. Instead, a call that uses the pattern throws if the pattern does not begin with `/`,
+/// has an empty component, uses `**` inside a longer component, or is longer than ``Tree/Limits/patternBytes``.
 public struct TreePattern: ExpressibleByStringInterpolation, Equatable, Sendable, CustomStringConvertible {
     typealias Part = ArraySlice<TreeInterpolation.Token>
 
     static let anyParts: Part = [TreeInterpolation.wildcard, TreeInterpolation.wildcard]
 
     private let tokens: [TreeInterpolation.Token]
-    /// The first is what comes before the first `/`.
+    /// The tokens split at each `/`. The first element precedes the first `/`, so it is empty in a valid pattern.
     let parts: [Part]
     private let isWellFormed: Bool
 
@@ -20,11 +24,16 @@ public struct TreePattern: ExpressibleByStringInterpolation, Equatable, Sendable
         parts = tokens.split(separator: UInt16(TreeInterpolation.slash), omittingEmptySubsequences: false)
     }
 
-    /// A whole pattern, with its wildcards and escapes. Don't build that text from a user's input: interpolate instead.
+    /// Creates a pattern from a string that already contains its wildcards and escapes.
+    ///
+    /// This initializer escapes nothing. To include user input in a pattern, use an interpolated pattern literal
+    /// instead.
     public init(encoded text: String) { self.init(stringInterpolation: TreeInterpolation(text)) }
 
+    /// Creates a pattern from a string literal, such as `"/users/*/mail"`.
     public init(stringLiteral text: String) { self.init(encoded: text) }
 
+    /// Creates a pattern from an interpolated literal, escaping the interpolated text.
     public init(stringInterpolation text: TreeInterpolation) { self.init(text.tokens, isWellFormed: text.isWellFormed) }
 
     var text: Tree.Key { Tree.Key(TreeInterpolation.bytes(of: tokens)) }
@@ -41,7 +50,7 @@ public struct TreePattern: ExpressibleByStringInterpolation, Equatable, Sendable
         }
     }
 
-    /// Ascending ranges that have all matching keys.
+    /// Key ranges, in ascending order, that contain all matching keys and possibly other keys.
     package var ranges: [Tree.KeyRange] {
         let prefix = TreeInterpolation.bytes(of: tokens.prefix { $0 != TreeInterpolation.wildcard })
         let parent = Tree.KeyRange(Tree.Key(Array(prefix.dropLast())))
@@ -52,7 +61,7 @@ public struct TreePattern: ExpressibleByStringInterpolation, Equatable, Sendable
     /// Whether all keys in `ranges` match.
     package var fillsRanges: Bool { wildParts.allSatisfy { $0 == Self.anyParts } }
 
-    /// The parts from the first wildcard on.
+    /// The first component that contains a wildcard, and all later components.
     private var wildParts: ArraySlice<Part> { parts.drop { !$0.contains(TreeInterpolation.wildcard) } }
 }
 

@@ -1,23 +1,25 @@
-/// The work that a command or a query may still do. Every cluster of the node waits for it.
+/// The remaining work that a command or query may do. The work is limited because it blocks all other clusters on the
+/// node.
 struct TreeBudget {
     var records = Tree.Limits.readRecords
     var bytes = Tree.Limits.readBytes
-    /// How many listed keys may still count without the overhead of their records.
+    /// The number of further keys that can be returned without charging `TreeRecord.overheadBytes`.
     var keysWithoutOverhead = 0
 
-    /// The budget of one page of a long answer. A thousand keys with 1 MiB of data fit, so they need one round trip.
+    /// The budget for one page of a large result. It allows 1,000 keys with 1 MiB of data in a single round trip.
     static var page: TreeBudget { TreeBudget(bytes: 1 << 20, keysWithoutOverhead: 1_000) }
 
     var isSpent: Bool { records <= 0 || bytes <= 0 }
     var isExceeded: Bool { records < 0 || bytes < 0 }
 
-    /// Counts one record.
+    /// Charges the budget for one record and `count` bytes.
     mutating func spend(bytes count: Int) {
         records -= 1
         bytes -= count
     }
 
-    /// Notes that a record, which has been counted, goes into the answer.
+    /// Refunds the overhead of an already charged record that is included in the result, until `keysWithoutOverhead` is
+    /// used up.
     mutating func noteListedKey() {
         guard keysWithoutOverhead > 0 else { return }
         keysWithoutOverhead -= 1

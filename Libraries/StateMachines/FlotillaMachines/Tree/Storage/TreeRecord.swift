@@ -1,11 +1,12 @@
 import FlotillaWire
 import NIOCore
 
-/// One put or delete of a key, in a single allocation. It has copies of its bytes, so it keeps no log entry in memory.
+/// One put or deletion of a key, stored in a single allocation. The record copies its bytes, so it does not retain a
+/// log entry.
 ///
-/// Unchecked, because nothing changes it after `init`.
+/// `@unchecked Sendable` is safe because a record is never modified after `init`.
 struct TreeRecord: @unchecked Sendable {
-    /// For a put, its lifetime. For a delete, its reason.
+    /// The kind of lifetime of a put, or the reason for a deletion.
     enum Kind: UInt8, Comparable {
         case lasting, leased, expiring, owned, deleted, expired, orphaned
 
@@ -16,13 +17,14 @@ struct TreeRecord: @unchecked Sendable {
         var revision: Int64
         var createRevision: Int64 = 0
         var version: Int64 = 0
-        /// The lease, or the time of the lease clock at which the key expires.
+        /// The lease ID of a leased key, or the lease clock's value at which an expiring key is deleted.
         var holder: Int64 = 0
-        /// The position of a much earlier record of the key, by which reads of the past skip many; 0 for none.
+        /// With `skipPlace`, the position of an earlier record of the same key, or 0 for none. Historical reads follow
+        /// this pointer to skip many records in one step.
         var skipRevision: Int64 = 0
         var skipPlace: UInt32 = 0
         var place: UInt32
-        /// The lifetime that an expiring key was given.
+        /// The original time to live of an expiring key.
         var seconds: UInt32 = 0
         fileprivate var keyEnd: UInt32 = 0
         fileprivate var valueEnd: UInt32 = 0
@@ -36,7 +38,8 @@ struct TreeRecord: @unchecked Sendable {
         }
     }
 
-    /// The key, the value and the owner follow the header. The ends in the header are always within the allocation.
+    /// The header, followed by the key, the value and the owner's key. The header's end offsets are always within the
+    /// allocation.
     private let storage: ManagedBuffer<Header, UInt8>
 
     init(_ header: Header, key: Tree.Key, value: ByteBuffer? = nil, owner: [UInt8] = []) {
@@ -66,16 +69,16 @@ struct TreeRecord: @unchecked Sendable {
     var header: Header { storage.header }
     var position: Tree.Position { Tree.Position(revision: header.revision, place: header.place) }
     var isPut: Bool { header.kind < .deleted }
-    /// Whether something but a command can end the key.
+    /// Whether the record is a put whose key is deleted automatically by a lease, a time to live or an owner.
     var isDependent: Bool { isPut && header.kind != .lasting }
 
     var key: Tree.Key { withBytes(0..<header.keyEnd) { Tree.Key(Array($0)) } }
     var value: ByteBuffer { withBytes(header.keyEnd..<header.valueEnd) { ByteBuffer(bytes: $0) } }
     var owner: Tree.Key { withBytes(header.valueEnd..<header.ownerEnd) { Tree.Key(Array($0)) } }
 
-    /// About how much memory it takes, with its places in the indexes.
+    /// The approximate memory use of the record, including its index entries.
     var byteCount: Int { Int(header.ownerEnd) + Self.overheadBytes }
-    /// The same without the value.
+    /// `byteCount` without the size of the value.
     var keyByteCount: Int { byteCount - Int(header.valueEnd - header.keyEnd) }
     static var overheadBytes: Int { 144 }
 
@@ -104,12 +107,12 @@ struct TreeRecord: @unchecked Sendable {
     /// The start of the record, for prefetching. Neighbours by key are rarely neighbours in memory.
     var memory: MemoryRange { MemoryRange(of: storage, bytes: 384) }
 
-    /// No less than `encodeItem` writes.
+    /// Returns an upper bound on the number of bytes that `encodeItem` writes.
     func itemByteCount(withValue: Bool) -> Int {
         Int(header.ownerEnd - (withValue ? 0 : header.valueEnd - header.keyEnd)) + 41
     }
 
-    /// Writes the same bytes as `item(withValue:)` would.
+    /// Writes the encoding of `item(withValue:)` without creating the item.
     func encodeItem(withValue: Bool, into buffer: inout ByteBuffer) {
         let header = header
         writeBlock(0..<header.keyEnd, into: &buffer)
@@ -123,7 +126,7 @@ struct TreeRecord: @unchecked Sendable {
         withBytes(part) { buffer.writeRaw($0) }
     }
 
-    /// What clients see of a put.
+    /// Converts a put record into the item that clients receive.
     func item(withValue: Bool = true) -> Tree.Item {
         Tree.Item(
             key: key, value: withValue ? value : ByteBuffer(), version: header.version,

@@ -2,13 +2,14 @@ import FlotillaWire
 
 /// The keys of a tree and their history, in three indexes that share the records.
 ///
-/// The past of a key is a chain: the event of each record refers to the record that it has replaced. So a put changes
-/// one index by key, and dropping the oldest event frees what nobody can read any more.
+/// The history of a key is a linked list: each record's event refers to the record that was replaced. A put therefore
+/// updates only one index that is sorted by key, and removing the oldest event frees the record that is no longer
+/// readable.
 struct TreeRecords: Sendable {
-    /// The newest record of a key. A delete stays until its event is dropped.
+    /// The newest record of a key. A deletion remains as a tombstone until its event is removed.
     struct Newest: SharedTreeElement {
         let record: TreeRecord
-        /// The revision, negative for a delete. A scan skips keys by it without reading their records.
+        /// The record's revision, negated for a deletion. Lets a scan skip keys without reading their records.
         private let stamp: Int64
 
         init(_ record: TreeRecord) {
@@ -29,13 +30,13 @@ struct TreeRecords: Sendable {
 
         var memory: MemoryRange { record.memory }
 
-        /// The memory that dropping it frees.
+        /// The number of bytes of memory that removing the event frees.
         var byteCount: Int {
             40 + (record.isPut ? 0 : record.byteCount) + (replaced.map { $0.isPut ? $0.byteCount : 0 } ?? 0)
         }
     }
 
-    /// A key with a lifetime, sorted by what ends it.
+    /// An index entry for a key that is deleted automatically, sorted by its lease, expiry time or owner.
     struct Dependent: SharedTreeElement {
         struct Key: Comparable {
             var kind: TreeRecord.Kind
@@ -54,7 +55,7 @@ struct TreeRecords: Sendable {
             Key(kind: record.header.kind, holder: record.header.holder, owner: record.owner, key: record.key)
         }
 
-        /// Compares all but the key itself.
+        /// Compares only the kind, holder and owner, which identify a group of keys with the same lifetime.
         func compareGroup(to key: Key) -> Int {
             if record.header.kind != key.kind { return record.header.kind < key.kind ? -1 : 1 }
             if record.header.holder != key.holder { return record.header.holder < key.holder ? -1 : 1 }
@@ -70,13 +71,15 @@ struct TreeRecords: Sendable {
     private(set) var keys = SharedTree<Newest>()
     private(set) var events = SharedTree<Event>()
     private(set) var dependents = SharedTree<Dependent>()
-    /// The events before this position are dropped, or no longer refer to what they have replaced.
+    /// How far compaction has progressed. Events before this position have been removed, or no longer refer to the
+    /// records that they replaced.
     private(set) var swept: Tree.Position
     private(set) var liveBytes = 0
     private(set) var historyBytes = 0
-    /// The part of `liveBytes` that is not values.
+    /// `liveBytes` without the sizes of the values.
     private(set) var keyBytes = 0
-    /// The part of `historyBytes` that is swept. These are the events of the oldest kept revision.
+    /// The part of `historyBytes` that belongs to events before `swept`, which are those of the oldest retained
+    /// revision.
     private(set) var sweptBytes = 0
     /// How many keys have an owner.
     private(set) var ownedCount = 0
@@ -85,7 +88,7 @@ struct TreeRecords: Sendable {
 
     // MARK: Reading
 
-    /// The present value of a key.
+    /// The current record of a key, or `nil` if the key does not exist.
     subscript(key: Tree.Key) -> TreeRecord? { keys[key].flatMap { $0.record.isPut ? $0.record : nil } }
 
     /// Visits the newest records of the keys that may have had a value at a revision.
@@ -95,7 +98,8 @@ struct TreeRecords: Sendable {
         }
     }
 
-    /// Visits the newest records of the keys that were put or deleted after a revision that is not swept.
+    /// Visits the newest record of each key that was put or deleted after `revision`. The history after `revision` must
+    /// still be retained.
     func visit(_ range: Tree.KeyRange, changedAfter revision: Int64, _ body: (TreeRecord) -> Bool) {
         keys.visit(from: range.start, to: range.end, where: { $0.revision > revision }) { body($0.record) }
     }
@@ -109,12 +113,13 @@ struct TreeRecords: Sendable {
         return isFound
     }
 
-    /// How many keys have a value now.
+    /// Returns the number of keys that currently exist in `range`.
     func count(_ range: Tree.KeyRange) -> Int {
         max(0, (range.end.map(keys.count(below:)) ?? keys.count) - keys.count(below: range.start))
     }
 
-    /// The value that the key of a record had at a revision that is not swept.
+    /// Returns the record that the key of `newest` had at `revision`, or `nil` if the key did not exist then. The
+    /// history after `revision` must still be retained.
     func past(of newest: TreeRecord, at revision: Int64, _ budget: inout TreeBudget) -> TreeRecord? {
         var record = newest
         while record.header.revision > revision {
@@ -134,9 +139,9 @@ struct TreeRecords: Sendable {
 
     // MARK: Writing
 
-    /// Adds the record that `make` returns. It gets the newest record of the key, which may be a delete.
+    /// Adds the record that `make` returns. `make` receives the key's newest record, which may be a deletion.
     ///
-    /// - Parameter hasEvent: `false` for a restored record that is older than the history.
+    /// - Parameter hasEvent: `false` for a restored record that is older than the retained history.
     mutating func add(_ key: Tree.Key, hasEvent: Bool = true, _ make: (TreeRecord?) -> TreeRecord) {
         var made: Event?
         keys.update(key) { old in
@@ -166,14 +171,15 @@ struct TreeRecords: Sendable {
         events.put(event)
     }
 
-    /// The next event that holds something which nobody needs who reads or watches from a revision on.
+    /// Returns the next event that holds data which reads and watches at or after `revision` do not need.
     func nextToSweep(for revision: Int64) -> Event? {
         guard let first = events.first, first.key.revision <= revision else { return nil }
         if first.key.revision < revision { return first }
         return events.first(from: swept).flatMap { $0.key.revision == revision ? $0 : nil }
     }
 
-    /// Frees what `nextToSweep` has found.
+    /// Frees an event that `nextToSweep` returned. An event of `revision` itself is retained for watches, and only
+    /// releases the record that it replaced.
     mutating func sweep(_ event: Event, for revision: Int64) {
         historyBytes -= event.byteCount
         if event.key < swept { sweptBytes -= event.byteCount }
@@ -192,7 +198,8 @@ struct TreeRecords: Sendable {
 }
 
 extension TreeRecord.Header {
-    /// Sets the position to skip to. About one record in 512 is such a target.
+    /// Sets the skip pointer from `old`, the key's previous record. A hash of the revision selects about one record in
+    /// 512 as a skip target. If `old` is not a target, its pointer is inherited.
     mutating func follow(_ old: TreeRecord?) {
         guard let old = old?.header else { return }
         var hash = UInt64(old.revision) &* 0x9e37_79b9_7f4a_7c15

@@ -1,47 +1,53 @@
 import DequeModule
 
-/// Serves all watches that one client has on a tree from one query. It sends nothing itself: its owner sends `request()`
-/// as a `WatchPace` says, one at a time, and passes each answer to `receive`.
+/// Serves all of a client's watches on one tree from a single shared query.
 ///
-/// A watch is a cursor. It reads from a buffer that all share. If the buffer lacks what it needs, it asks the tree.
+/// The dispatcher performs no I/O. Its owner sends one `request()` at a time, as scheduled by a `WatchPace`, and passes
+/// each response to `receive`.
+///
+/// Each watch is a cursor into a shared buffer of changes. A watch queries the tree separately if the buffer does not
+/// contain the changes that the watch needs.
 package struct ChangeDispatcher: Sendable {
-    /// What a watch does next.
+    /// The next action of a watch.
     package enum Next: Equatable {
-        /// It has moved past these changes.
+        /// Deliver these changes. The watch's cursor has already advanced past them.
         case page(Tree.ChangePage)
-        /// It sends a consistent query, and passes the end of the answer to `move`.
+        /// Send this request as a consistent query, and pass the resulting page's `next` position to `move`.
         case fetch(Tree.ChangeRequest)
-        /// It waits until `receive` names it.
+        /// Wait until `receive` returns the watch in `woken`.
         case wait
     }
 
     private struct Watch {
         let ranges: [Tree.KeyRange]
-        /// The end of what it was given.
+        /// The position up to which changes have been delivered to the watch.
         var given: Tree.Position
-        /// It has no change from `given` up to here.
+        /// The position from which to look for changes. No matching change exists between `given` and this position.
         var cursor: Tree.Position
-        /// From where on the dispatcher has asked for its ranges.
+        /// The position from which the shared query has included the watch's ranges, or `nil` before the first such
+        /// query.
         var coveredFrom: Tree.Position?
     }
 
-    /// A lower limit holds from the next answer on.
+    /// The maximum size of the shared buffer in bytes. Lowering the limit takes effect with the next response.
     package var bufferLimit: Int
     private let pageLimit: Int
     private var watches: [Int: Watch] = [:]
     private var lastNumber = 0
-    /// The watches that may have changes before `position`. The others cost nothing until a change concerns them.
+    /// The watches that may have undelivered changes before `position`. Other watches require no work until a change
+    /// matches their ranges.
     private var behind: Set<Int> = []
-    /// The watches that also want pages without changes.
+    /// The watches that also receive empty pages as progress notifications.
     private var wantingProgress: Set<Int> = []
-    /// The watches that want such a page as soon as there is a new revision. The others get it within a second.
+    /// The watches that need a progress notification immediately after each new revision. The watches in
+    /// `wantingProgress` may wait up to a second.
     private var hurrying: Set<Int> = []
     /// The watches that no request has covered yet.
     private var uncovered: Set<Int> = []
     private var ranges = WatchedRanges()
-    /// Whether the last answer had nothing for any watch.
+    /// Whether the last response reached the tree's current revision and contained no watched change.
     private var isQuiet = false
-    /// Whether the open request may wait in the node until its ranges have changes.
+    /// Whether the node may delay the outstanding request until a key in the requested ranges changes.
     private var isWaitingForNews = false
     private var hasDroppedAnswer = false
     /// Where the next request begins.
@@ -51,9 +57,12 @@ package struct ChangeDispatcher: Sendable {
     private var bufferStart: Tree.Position
     package private(set) var bufferBytes = 0
 
+    /// Creates a dispatcher whose shared query starts after `revision`.
+    ///
     /// - Parameters:
-    ///   - revision: a revision that the tree has reached.
-    ///   - pageLimit: the most changes in an answer; 0 for full pages.
+    ///   - revision: A revision that the tree has already reached.
+    ///   - bufferLimit: The maximum size of the shared buffer in bytes.
+    ///   - pageLimit: The maximum number of changes in a response, or 0 for full pages.
     package init(after revision: Int64, bufferLimit: Int = 64 << 20, pageLimit: Int = 0) {
         position = Tree.Position(revision: revision + 1)
         bufferStart = position
@@ -63,9 +72,10 @@ package struct ChangeDispatcher: Sendable {
 
     // MARK: Watches
 
-    /// The watch fetches what the answer to the open request leaves out. See also `needsNewRequest`.
+    /// Adds a watch. The outstanding request may not cover the new ranges, so the watch fetches the missing changes
+    /// separately. See also `needsNewRequest`.
     ///
-    /// - Returns: the number of the watch.
+    /// - Returns: The number that identifies the watch.
     package mutating func add(_ ranges: [Tree.KeyRange], from start: Tree.Position, wantsProgress: Bool) -> Int {
         lastNumber += 1
         watches[lastNumber] = Watch(ranges: ranges, given: start, cursor: start)
@@ -75,12 +85,13 @@ package struct ChangeDispatcher: Sendable {
         return lastNumber
     }
 
-    /// Has a watch get a page for each new revision at once, even if only other keys have changed.
+    /// Sets whether a watch receives a page immediately after each new revision, even if none of its keys changed.
     package mutating func setHurries(_ hurries: Bool, for number: Int) {
         if hurries, watches[number] != nil { hurrying.insert(number) } else { hurrying.remove(number) }
     }
 
-    /// The dispatcher's newest whole revision, if a watch has all its changes up to there; `nil` if it is behind or ahead.
+    /// Returns the newest revision that the dispatcher has received completely, if the watch has received all its
+    /// changes through that revision. Returns `nil` if the watch is lagging or is ahead of the dispatcher.
     package func progress(of number: Int) -> Int64? {
         guard let cursor = watches[number]?.cursor else { return nil }
         return cursor == position || cursor < position && !behind.contains(number) ? position.revision - 1 : nil
@@ -110,7 +121,8 @@ package struct ChangeDispatcher: Sendable {
         return hasNews || page.next > watch.given && wantsProgress ? .page(page) : .wait
     }
 
-    /// A short page, since a reader that stops keeps it.
+    /// Returns the watch's next page from the buffer. The page is small because a stalled reader keeps its page in
+    /// memory.
     private func buffered(for watch: Watch) -> Tree.ChangePage {
         var (changes, budget) = ([Tree.Change](), TreeBudget(bytes: 64 << 10))
         for change in buffer[buffer.firstPosition { $0.position >= watch.cursor }...] {
@@ -122,7 +134,7 @@ package struct ChangeDispatcher: Sendable {
         return Tree.ChangePage(changes: changes, next: position)
     }
 
-    /// Notes that a watch has all its changes before a position.
+    /// Records that a watch has received all its changes before `next`.
     package mutating func move(_ number: Int, to next: Tree.Position) {
         watches[number]?.given = next
         watches[number]?.cursor = next
@@ -131,9 +143,9 @@ package struct ChangeDispatcher: Sendable {
 
     // MARK: The shared query
 
-    /// The next query; `nil` without watches.
+    /// Returns the next shared query, or `nil` if there are no watches.
     ///
-    /// - Parameter mayWait: whether the node may hold it back until it has news.
+    /// - Parameter mayWait: Whether the node may delay its response until there are matching changes.
     package mutating func request(mayWait: Bool = false) -> Tree.ChangeRequest? {
         guard !watches.isEmpty else { return nil }
         isWaitingForNews = mayWait && isQuiet && uncovered.isEmpty && hurrying.isEmpty
@@ -145,18 +157,20 @@ package struct ChangeDispatcher: Sendable {
         return request
     }
 
-    /// Whether the owner should give up the open request. A watch would otherwise wait for up to a second.
+    /// Whether the owner should cancel the outstanding request and send a new request. Otherwise, a new or hurrying
+    /// watch would wait for up to a second.
     package var needsNewRequest: Bool { isWaitingForNews && !(uncovered.isEmpty && hurrying.isEmpty) }
 
-    /// Takes the answer to the last request.
+    /// Processes the response to the most recent request.
     ///
-    /// - Returns: the watches that may have something to do, and what `WatchPace` needs to know.
+    /// - Returns: The watches for which to call `next(for:)`, and the two flags to pass to `WatchPace.answered`.
     package mutating func receive(_ reply: Tree.Reply) -> (woken: [Int], hasNews: Bool, hasMore: Bool) {
-        // Each new watch would fetch what this answer has left out. For many, it is cheaper to ask once more for all.
+        // Each watch that was added after the request would need a separate query. With many such watches, it is
+        // cheaper to discard this response and repeat the shared query, but never twice in a row.
         hasDroppedAnswer = uncovered.count > 8 && !hasDroppedAnswer
         if hasDroppedAnswer { return ([], true, true) }
         if behind.isEmpty { dropBuffer() }
-        // Reading a set takes as long as its capacity, which stays after many watches have left it.
+        // Iterating over a set takes time proportional to its capacity, which removing elements does not reduce.
         if behind.capacity > 8 * behind.count + 64 { behind = Set(Array(behind)) }
         var hasNews = false
         if case .changes(let page) = reply.outcome {
@@ -164,7 +178,7 @@ package struct ChangeDispatcher: Sendable {
             position = page.next
             trimBuffer()
         } else {
-            // The position is compacted. Each watch finds out by its own query whether it has lost anything.
+            // The position has been compacted. Each watch uses a separate query to determine whether it missed changes.
             for number in Array(watches.keys) { fallBehind(number, at: position) }
             position = max(position, Tree.Position(revision: reply.revision + 1))
             dropBuffer()
@@ -173,7 +187,7 @@ package struct ChangeDispatcher: Sendable {
         return (behind.union(wantingProgress).union(hurrying).sorted(), hasNews, position.revision <= reply.revision)
     }
 
-    /// - Returns: whether anybody watches the change.
+    /// Buffers `change` if any watch matches its key, and returns whether the change was buffered.
     private mutating func keep(_ change: Tree.Change) -> Bool {
         var isWatched = false
         ranges.forEachWatch(of: change.key) { number in

@@ -1,12 +1,13 @@
-/// Finds the watches of a key: an interval tree in a sorted array, where the middle of each span is its root.
+/// An interval tree that finds the watches whose ranges contain a key. The tree is stored as a sorted array, in which
+/// the middle element of each span is the root of that span's subtree.
 struct RangeIndex: Sendable {
     typealias Entry = (range: Tree.KeyRange, watch: Int)
 
     let entries: [Entry]
-    /// For each root, the range from its own start to the highest end in its span.
+    /// For each entry, the range from the entry's start to the highest upper bound in its subtree.
     private var hulls: [Tree.KeyRange] = []
 
-    /// Takes linear time for entries that consist of a few sorted runs.
+    /// Builds the index. Takes linear time if the entries consist of a few sorted runs.
     init(_ unsorted: [Entry]) {
         entries = unsorted.sorted { $0.range.start < $1.range.start }
         hulls = entries.map(\.range)

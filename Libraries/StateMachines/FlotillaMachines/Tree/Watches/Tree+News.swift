@@ -3,10 +3,13 @@ import FlotillaWire
 import NIOCore
 
 extension Tree: MachineWithWatches {
-    /// The new query begins after the newest revision, so that its answer need not scan what was checked here.
+    /// Returns the query to retry later if `query` waits for changes and none match yet. Returns `nil` if the query
+    /// should be answered immediately.
+    ///
+    /// The returned query starts after the current revision, so the history that was checked here is not scanned again.
     package static func queryToRepeat(for query: ByteBuffer, in host: HostedMachine) -> ByteBuffer? {
         var reader = WireReader(query)
-        // A query that can't be read gets its error when it is answered.
+        // A decoding error can be ignored here, because answering the query reports the error.
         guard query.readableBytesView.last == 1, case .changes(var request)? = try? Query(from: &reader),
             reader.remaining == 1, let tree = (host as? MachineHost<Tree>)?.state, !tree.hasNews(for: request)
         else { return nil }

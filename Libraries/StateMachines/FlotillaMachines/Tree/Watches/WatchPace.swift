@@ -1,9 +1,10 @@
 import FlotillaWire
 
-/// Decides when and whom a client asks in order to follow a cluster. It reads no clock and sends nothing.
+/// Chooses the delay and consistency level of the queries with which a client watches a cluster. This type reads no
+/// clock and performs no I/O.
 ///
-/// The usual query waits at any member until that has applied one more entry. A member may be cut off without knowing
-/// it, so a consistent query checks it every few seconds.
+/// Most queries are local, and wait on any member until that member has applied another entry. A member can be
+/// partitioned without noticing, so the client also sends a consistent query every few seconds.
 package struct WatchPace: Sendable {
     /// How to send the next query.
     package struct Step: Equatable, Sendable {
@@ -12,14 +13,16 @@ package struct WatchPace: Sendable {
         package var after: AppliedEntry?
     }
 
-    /// The timeout of each query, and the time between two checks.
+    /// The timeout of each query, and the interval between consistent queries.
     package static let patience = Duration.seconds(5)
     private static let longestPause = Duration.milliseconds(50)
 
-    /// The index of the last answer. It falls only if a shrink has cut the log.
+    /// The log index that the responses have reached. Decreases only if recovery from quorum loss truncated the Raft
+    /// log.
     private var index = LogIndex.zero
     private var nextCheck = Duration.zero
-    /// Whether the last answer had entries that a member has failed to show.
+    /// Whether the last response followed a failed query and revealed new entries, which suggests that a member is
+    /// lagging.
     package private(set) var hasFoundLag = false
     private var lastAnswer = Duration.zero
     private var hasFailed = false
@@ -27,10 +30,14 @@ package struct WatchPace: Sendable {
 
     package init() {}
 
+    /// Records a successful query and computes the next `step`.
+    ///
     /// - Parameters:
-    ///   - hasNews: whether the answer was of any use. If not, the pause doubles while answers come quickly.
-    ///   - hasMore: whether the same state has more to tell.
-    ///   - now: the time since any fixed moment.
+    ///   - answered: The log index at which the query was answered.
+    ///   - hasNews: Whether the response contained relevant changes. If not, the pause doubles as long as responses
+    ///     arrive quickly.
+    ///   - hasMore: Whether more results are available without waiting for another entry.
+    ///   - now: The time elapsed since an arbitrary fixed instant.
     package mutating func answered(at answered: LogIndex, hasNews: Bool, hasMore: Bool, now: Duration) {
         if step.consistency == .consistent { nextCheck = now + Self.patience }
         hasFoundLag = hasFailed && answered > index
@@ -44,7 +51,7 @@ package struct WatchPace: Sendable {
         step = Step(pause: pause, consistency: .local, after: entry)
     }
 
-    /// The query was refused or has timed out. The pauses grow to a second.
+    /// Records that a query was rejected or timed out. The pause doubles with each failure, up to one second.
     package mutating func failed() {
         step = Step(pause: min(.seconds(1), max(.milliseconds(10), step.pause * 2)), consistency: .consistent)
         hasFailed = true

@@ -1,16 +1,16 @@
-/// The ranges of a dispatcher's watches. Adding or ending a watch costs O(log n) on average.
+/// The key ranges of a dispatcher's watches. Adding or removing a watch takes amortized O(log n) time.
 ///
-/// They are kept in a few sorted indexes whose sizes at least double (Bentley and Saxe 1980). Ended watches stay there until
-/// they have caused as much work as it takes to build everything anew.
+/// The ranges are stored in a few sorted indexes, each at least twice as large as the next (Bentley and Saxe 1980).
+/// Removed watches remain in the indexes until the work that they waste is comparable to the cost of a rebuild.
 struct WatchedRanges: Sendable {
-    /// The largest comes first.
+    /// The indexes, largest first.
     private var indexes: [RangeIndex] = []
     private var count = 0
-    /// A few short ranges that have all watched keys.
+    /// A limited number of ranges, with bounds of limited length, that together contain all watched keys.
     private(set) var cover: [Tree.KeyRange] = []
     /// Whether `cover` may be wider than it has to be.
     private var isLoose = false
-    /// How many watches have ended, and how many changes came in vain, since then.
+    /// The number of removed watches and of unwatched changes received since `isLoose` became true.
     private var waste = 0
 
     mutating func add(_ new: [RangeIndex.Entry]) {
@@ -29,7 +29,7 @@ struct WatchedRanges: Sendable {
 
     mutating func noteUnwatchedChange() { if isLoose { waste += 1 } }
 
-    /// Drops the ranges of ended watches, if that pays.
+    /// Rebuilds the indexes without the removed watches, if enough work has been wasted to justify the cost.
     mutating func tidy(keeping isKept: (Int) -> Bool) {
         guard waste > count / 8 else { return }
         let kept = indexes.flatMap(\.entries).filter { isKept($0.watch) }
@@ -37,7 +37,7 @@ struct WatchedRanges: Sendable {
         add(kept)
     }
 
-    /// It may also name watches that have ended.
+    /// Calls `body` for each watch whose range contains `key`, possibly including removed watches.
     func forEachWatch(of key: Tree.Key, _ body: (Int) -> Void) {
         for index in indexes { index.forEachWatch(of: key, body) }
     }
@@ -50,7 +50,7 @@ struct WatchedRanges: Sendable {
         }
     }
 
-    /// Widens a range whose ends are long, so that a query stays small.
+    /// Widens a range until its bounds are at most 256 bytes long, to keep the query small.
     private static func shortRange(from start: Tree.Key, to end: Tree.Key?) -> Tree.KeyRange {
         let limit = 256
         let end = end.flatMap { $0.bytes.count > limit ? Tree.KeyRange(prefix: Array($0.bytes[..<limit])).end : $0 }
