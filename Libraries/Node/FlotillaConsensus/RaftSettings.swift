@@ -1,28 +1,48 @@
 import FlotillaWire
 
-/// Timeouts and size limits of a server.
+/// The election timeouts and replication limits of a cluster member.
 public struct RaftSettings: Hashable, Sendable {
-    /// A server that knows no leader campaigns after a random time between one and two election timeouts. This is also
-    /// how long a leader goes on without hearing a majority, and how long it waits for a reply before it asks again.
-    /// 500 ms by default.
-    public var electionTimeout: Duration
-    /// How long a follower waits before it campaigns once its leader is known to be lost: the connection to its node
-    /// broke, or its node announced that it stopped. 5 to 30 ms by default.
+    /// The base timeout for elections and replication.
     ///
-    /// A wider range makes simultaneous campaigns rarer. A narrow one costs little: rivals mostly agree on one of them,
-    /// and pre-votes write nothing to disk.
+    /// A member without a known leader starts an election after a random delay of one to two timeouts. The timeout is
+    /// also how long a leader remains leader without contact with a majority, and how long a leader initially waits for
+    /// a reply before retrying. The default is 500 ms.
+    ///
+    /// Changing this property does not adjust other timeouts. `KernelConfiguration.scaleTimeouts(toElectionTimeout:)`
+    /// adjusts them together.
+    public var electionTimeout: Duration
+    /// The range of the random delay before a follower starts an election when its leader is known to be down.
+    ///
+    /// The delay applies, for example, when the connection to the leader's node breaks or that node announces that the
+    /// leader has stopped. The default is 5 to 30 ms.
+    ///
+    /// A wider range makes simultaneous elections less likely. A narrow range costs little, because competing
+    /// candidates usually agree on one candidate, and pre-votes write nothing to disk.
     public var lostLeaderDelay: ClosedRange<Duration>
-    /// How long a server without term and entries waits before it campaigns by itself. Ten to twenty election timeouts
-    /// by default: normally the node that starts the cluster triggers the first election.
+    /// The range of the random delay before a new member, with term 0 and an empty log, starts an election.
+    ///
+    /// The default is 10 to 20 election timeouts. The delay is long because the node that creates a cluster normally
+    /// triggers the first election.
     public var freshStartDelay: ClosedRange<Duration>
-    /// The most bytes of entries in one `AppendEntries`. A single longer entry is sent all the same.
+    /// The maximum size of the log entries in one `AppendEntries` message, in bytes.
+    ///
+    /// An entry that exceeds the limit is sent alone. The default is 256 KiB.
     public var appendBytes: Int
-    /// The most bytes of entries in flight to one follower. One message is always allowed.
+    /// The maximum size of the unacknowledged log entries sent to one follower, in bytes.
+    ///
+    /// One message is always allowed, regardless of its size. The default is 4 MiB.
     public var followerWindowBytes: Int
-    /// The most entries in flight to one follower.
+    /// The maximum number of unacknowledged log entries sent to one follower.
+    ///
+    /// The default is 32,768.
     public var followerWindowEntries: Int
 
-    /// Settings with these values. Sizes and timeouts must be positive.
+    /// Creates settings with the given timeouts and limits.
+    ///
+    /// If `freshStartDelay` is `nil`, the delay is 10 to 20 times `electionTimeout`.
+    ///
+    /// - Precondition: `electionTimeout`, `appendBytes`, `followerWindowBytes` and `followerWindowEntries` are
+    ///   positive.
     public init(
         electionTimeout: Duration = .milliseconds(500),
         lostLeaderDelay: ClosedRange<Duration> = .milliseconds(5)...(.milliseconds(30)),
@@ -44,7 +64,7 @@ public struct RaftSettings: Hashable, Sendable {
     /// The range of the random wait before a campaign when no leader is known.
     var electionDelay: ClosedRange<Duration> { electionTimeout...(electionTimeout * 2) }
 
-    /// How much longer a server waits that is reluctant to lead.
+    /// The additional election delay of a member that should avoid becoming leader (`isReluctantToLead`).
     var reluctance: Duration { electionTimeout * 4 }
 
     /// The range of the random wait before the next election once the current one can't be won.
@@ -52,7 +72,8 @@ public struct RaftSettings: Hashable, Sendable {
 }
 
 extension RaftServer {
-    /// How much a leader sends to a follower, and how long it waits for the reply: a compact copy of some settings.
+    /// A compact copy of the settings that limit how much a leader sends to a follower and how long it waits for a
+    /// reply.
     struct Window: Sendable {
         let appendBytes: Int
         let bytes: Int
@@ -66,7 +87,8 @@ extension RaftServer {
             patienceNanoseconds = min(settings.electionTimeout.wholeNanoseconds, .max >> 4)
         }
 
-        /// When a reply is overdue that is awaited since an instant, if the timeout has doubled at most four times.
+        /// Returns the deadline for a reply awaited since `instant`, with the timeout doubled `doublings` times.
+        /// `doublings` must not exceed 4.
         func deadline(since instant: Instant, doublings: UInt8) -> Instant {
             let (sum, overflow) = instant.nanoseconds.addingReportingOverflow(patienceNanoseconds &<< UInt64(doublings))
             return Instant(nanoseconds: overflow ? .max : sum)

@@ -1,30 +1,48 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// The settings of a kernel. Each property is initialised to its default.
+/// A node's settings for elections, sessions, memory, snapshots and cluster management.
+///
+/// The kernel is the part of a node that runs its cluster members. To configure an embedded node, modify
+/// `NodeConfiguration.kernel` before starting the node. Every property has a default value.
 public struct KernelConfiguration: Sendable {
     // MARK: Elections and other nodes
 
-    /// Election timeouts, and how much is sent to a follower at a time.
+    /// The election timeouts and replication limits of the members on this node.
     public var raft = RaftSettings()
-    /// How often the node sends a ping to each other node.
+    /// The interval between pings to each other node.
+    ///
+    /// The default is 100 ms. The interval must be positive, less than ``suspicionCeiling``, and at most one day.
     public var pingInterval: Duration = .milliseconds(100)
-    /// The shortest silence after which another node counts as down. The limit is higher where its frames come
-    /// irregularly.
+    /// The minimum time without a message after which another node is considered down.
+    ///
+    /// The failure detector waits longer for a node whose messages arrive irregularly. The default is 500 ms.
     public var suspicionFloor: Duration = .milliseconds(500)
-    /// The longest silence after which another node counts as down, however irregularly its frames come.
+    /// The maximum time without a message after which another node is considered down.
+    ///
+    /// This limit applies however irregularly the node's messages arrive. The default is 3 seconds.
     public var suspicionCeiling: Duration = .seconds(3)
-    /// The shortest and the longest pause between two attempts to connect to another node.
+    /// The minimum and maximum delay between attempts to connect to another node.
+    ///
+    /// The delay grows with each failure. The default is 20 ms to 1 second. The minimum must be positive and at most
+    /// one day.
     public var redialDelay: ClosedRange<Duration> = .milliseconds(20)...(.seconds(1))
-    /// How long a new connection may stay open without a hello.
+    /// The time within which a new connection must send its handshake message, or be closed.
+    ///
+    /// The default is 5 seconds. The value must be positive.
     public var helloPatience: Duration = .seconds(5)
 
-    /// No entries or chunks are added to the connection to another node while it has this many unsent bytes. The runtime
-    /// may hold 16 KiB more without reporting them.
+    /// The number of unsent bytes at which a connection to another node stops accepting log entries and snapshot
+    /// chunks. The runtime may buffer another 16 KiB without reporting them.
     package var sendWindowBytes = 240 << 10
 
-    /// Sets the election timeout, and scales the default timeouts between nodes with it. The default of 500 ms suits round
-    /// trips up to 100 ms.
+    /// Sets the election timeout, and scales the related timeouts in proportion to their defaults.
+    ///
+    /// This method overwrites `raft.lostLeaderDelay`, `raft.freshStartDelay`, ``suspicionFloor``, ``suspicionCeiling``,
+    /// ``helloPatience`` and ``startGrace``, so call it before you customize those settings.
+    ///
+    /// - Parameter timeout: The election timeout, which must be positive. The default of 500 ms suits network round
+    ///   trips of up to 100 ms.
     public mutating func scaleTimeouts(toElectionTimeout timeout: Duration) {
         let usual = KernelConfiguration()
         let factor = timeout / usual.raft.electionTimeout
@@ -40,147 +58,248 @@ public struct KernelConfiguration: Sendable {
         startGrace = usual.startGrace * factor
     }
 
-    /// Whether the node leads a cluster only while no member on another node can.
+    /// Whether a member on this node acts as leader only while no member on another node can.
+    ///
+    /// The member still votes. The default is `false`.
     public var leadsAsLastResort = false
 
     // MARK: Commands, queries and sessions
 
-    /// The longest command, in bytes.
+    /// The maximum size of an encoded command in bytes.
+    ///
+    /// Larger commands are rejected with `tooLarge`. The default is 8 MiB, and the maximum is 16 MiB.
     public var commandBytes = Limits.commandBytesDefault
-    /// How many bytes of entries are applied to one state machine in one turn, so that a long replay does not hold up
-    /// other servers.
+    /// The number of bytes of log entries that one member applies before the node serves other members.
+    ///
+    /// The limit prevents a long replay from delaying other clusters. The default is 4 MiB.
     public var applyBytesPerTurn = 4 << 20
-    /// A frame of commands up to this length never waits for time: appending it is about as quick as queueing it.
+    /// The size up to which a frame of commands is appended even if the member's time budget is used up. Appending such
+    /// a frame takes about as long as queueing it.
     package var shortFrameBytes = 4 << 10
-    /// How long a consistent query may wait for a majority before it is refused.
+    /// The maximum time that a query waits on the node before being rejected, for example while a consistent query
+    /// waits for a majority.
+    ///
+    /// The default is 30 seconds. The value must be positive.
     public var readPatience: Duration = .seconds(30)
-    /// How long a client session lives without a sign of its client.
+    /// The time after which a session expires if the cluster receives nothing from its client.
+    ///
+    /// A client can choose a different lease for its own session. The default is 60 seconds. The value must be
+    /// positive.
     public var sessionLease: Duration = .seconds(60)
-    /// How many client sessions a cluster may have. Further ones are refused as `busy`.
+    /// The maximum number of client sessions in one cluster.
+    ///
+    /// Additional sessions are rejected with `busy`. The default is 10,000.
     public var sessionsPerCluster = 10_000
 
     // MARK: Memory and the write-ahead log
 
-    /// The memory that the node may use, at least 256 MiB; `nil` for no limit. Half of it is for the states of its machines,
-    /// and leaders refuse commands that would exceed that. Setting it lowers `memoryTableBytes` to an eighth of it.
+    /// The node's memory limit in bytes, or `nil` (the default) for no limit.
+    ///
+    /// The limit must be at least 256 MiB. Half of the limit is available for the state of the state machines. Beyond
+    /// that amount, leaders reject commands that may increase the state, although small clusters can use an additional
+    /// reserve. Setting this property lowers ``memoryTableBytes`` to at most one eighth of the limit.
     public var memoryMaxBytes: Int? {
         didSet {
             guard let memoryPlan else { return }
             memoryTableBytes = min(memoryTableBytes, memoryPlan.entries)
-            // A restart reads the entries of all log files into memory.
+            // Limit the number of write-ahead log files, because a restart reads all their entries into memory.
             extraLogFiles = min(extraLogFiles, max(0, memoryPlan.limit / 4 / logFileBytes - logFilesBehind))
         }
     }
     package var memoryPlan: MemoryPlan? { memoryMaxBytes.map(MemoryPlan.init) }
-    /// The length of a file of the write-ahead log.
+    /// The size of one write-ahead log file in bytes.
     package var logFileBytes = 64 << 20
-    /// How many bytes of entries all servers together may hold in memory. Then leaders refuse new commands as `busy`,
-    /// and followers take none.
+    /// The maximum total size of the log entries that all members on this node keep in memory, in bytes.
+    ///
+    /// At the limit, leaders reject new commands with `busy`, and followers apply backpressure to their leaders. The
+    /// default is 1 GiB. The value must be positive.
     public var memoryTableBytes = 1 << 30
-    /// When a log file is full, each server with at least this many bytes of entries in memory is flushed to segments.
+    /// The size of a member's in-memory log entries, in bytes, at which the entries are flushed to segment files.
+    ///
+    /// The node checks this threshold when a write-ahead log file is full, and postpones the flush if the member is
+    /// about to take a snapshot. The default is 1 MiB.
     public var flushBytes = 1 << 20
-    /// How many full log files are kept before the servers with few bytes in the oldest must leave it too.
+    /// The number of full write-ahead log files to retain before the remaining entries are moved out of the oldest
+    /// file.
+    ///
+    /// Retaining files avoids small flushes for members that write little. By default, the node retains 4 files, and up
+    /// to 8 more if many members are writing. Setting this property disables the additional files. The node lowers the
+    /// number if the write-ahead log's size limit requires it.
     public var logFilesBehind = 4 { didSet { extraLogFiles = 0 } }
-    /// Unless `logFilesBehind` is set, one more file is kept for each `serversPerExtraLogFile` that write into the log,
-    /// up to this number.
+    /// The maximum number of files to retain in addition to `logFilesBehind`. One file is added for every
+    /// `serversPerExtraLogFile` members that write to the write-ahead log. Setting `logFilesBehind` resets this limit
+    /// to 0.
     package var extraLogFiles = 8
     package var serversPerExtraLogFile = 100
-    /// A server with at most this many bytes of entries leaves a log file by having them written to the newest one
-    /// again.
+    /// The size up to which a member's in-memory entries are copied to the newest write-ahead log file instead of being
+    /// flushed to a segment.
+    ///
+    /// The node copies the entries to release an older file. The default is 4 KiB.
     public var carryBytes = 4 << 10
-    /// How many bytes may be written again for each file.
+    /// The maximum total size of the entries that are copied to release one write-ahead log file, in bytes.
+    ///
+    /// The default is 8 MiB. See ``carryBytes``.
     public var carriedBytesPerFile = 8 << 20
-    /// How long nothing may become durable, although records wait for it, before leaders on this node hand over.
+    /// The time without a completed write after which a disk with pending write-ahead log writes is considered stalled.
+    ///
+    /// The disk is also considered stalled if more than 1% of writes take longer than this limit. Leaders on this node
+    /// then transfer leadership to other nodes. The default is 1 second. The value must be positive.
     public var diskStallLimit: Duration = .seconds(1)
-    /// How long that may last before the node ends.
+    /// The time without a completed write after which a node with pending write-ahead log writes stops with an error.
+    ///
+    /// The limit does not apply while the node waits for free disk space. The default is 10 seconds. The value must be
+    /// positive.
     public var diskHangLimit: Duration = .seconds(10)
 
     // MARK: Snapshots and segments
 
-    /// A snapshot is taken when this many bytes of entries were applied since the last one. If that was longer, its
-    /// length counts.
+    /// The number of bytes of applied log entries after which a member takes a snapshot.
     ///
-    /// Each server takes its snapshots up to a quarter earlier, by a random amount that it draws anew each time. So the
-    /// members of a cluster do not take them all at once.
+    /// The default is 64 MiB. If the previous snapshot is larger, its size is used as the interval instead. Each
+    /// interval is shortened randomly by up to 25%, so that the members of a cluster take snapshots at different times.
     public var snapshotBytes = 64 << 20
-    /// How often a server checks whether its files are much larger than its live data, and gives the rest back. It also
-    /// does so whenever its node has applied four times `snapshotBytes`.
+    /// The interval at which a member reclaims disk space if its files are much larger than its live data.
+    ///
+    /// A member also checks whenever its node has applied four times ``snapshotBytes``, and checks more often when disk
+    /// space is low. The default is 60 seconds. The value must be positive.
     public var reclaimInterval: Duration = .seconds(60)
-    /// The fewest entries between two snapshots that the state machine asks for.
+    /// The minimum number of log entries between a snapshot that a state machine requests and the previous snapshot.
+    ///
+    /// The default is 4,096.
     public var snapshotInterval = 4_096
-    /// The fewest entries between a checkpoint and the checkpoint or snapshot before it. If a state machine asks for
-    /// one earlier, it is taken then.
+    /// The minimum number of log entries between a checkpoint and the previous checkpoint or snapshot.
+    ///
+    /// If a state machine requests a checkpoint earlier, the checkpoint is deferred until this distance is reached. The
+    /// default is 16,384.
     public var checkpointInterval = 16_384
-    /// How many entries before a snapshot are kept for followers that are a little behind.
+    /// The number of log entries to retain before a snapshot, so that a slightly lagging follower can catch up without
+    /// the snapshot.
+    ///
+    /// The default is 8,192. ``logTailBytes`` and ``memoryTailBytes`` limit the size of these entries.
     public var logTail = 8_192
-    /// How many bytes of these are kept at most, as far as whole segments allow. The node keeps twice as much, for all
-    /// its servers together, for members that receive a snapshot and for archivers.
+    /// The maximum size of the entries that a member retains for ``logTail``, in bytes.
+    ///
+    /// The limit is approximate because segments are removed as a whole. The default is 128 MiB.
+    ///
+    /// A member retains further entries for archivers and for followers that are receiving a snapshot. Those entries
+    /// may be as large as the member's live data. Beyond that size, all members on the node share an allowance of twice
+    /// this value.
     public var logTailBytes = 128 << 20
-    /// How many bytes of these are kept in memory at most, if they are in no segment.
+    /// The maximum size of the ``logTail`` entries that a member keeps in memory because they are not in a segment, in
+    /// bytes.
+    ///
+    /// The default is 8 MiB.
     public var memoryTailBytes = 8 << 20
-    /// How many servers of this node may receive a snapshot at the same time.
+    /// The maximum number of members on this node that can receive a snapshot at the same time.
+    ///
+    /// The default is 8. The value must be positive.
     public var incomingSnapshots = 8
-    /// After how many minor compactions segments with little left in them are rewritten at the latest.
+    /// The maximum number of compactions from one major compaction to the next.
+    ///
+    /// A minor compaction only deletes segments that are no longer needed. A major compaction also rewrites segments
+    /// that contain little live data. The default is 4.
     public var minorCompactions = 4
-    /// How many entries a segment holds at most.
+    /// The maximum number of log entries in a segment file.
+    ///
+    /// A node overwrites this value at startup. Set `NodeConfiguration.segmentMaxEntries` instead.
     public var segmentMaxEntries = 32_768
-    /// How many bytes of entries a segment holds at most, unless a single entry is longer.
+    /// The maximum size of the log entries in a segment file, in bytes, unless a single entry is larger.
+    ///
+    /// A node overwrites this value at startup. Set `NodeConfiguration.segmentMaxBytes` instead.
     public var segmentMaxBytes = 64 << 20
-    /// Other values for the servers of some clusters, by the cluster's name, or by the beginning of names followed by
-    /// `*`. A whole name takes precedence, then the longest beginning.
+    /// Overrides of the snapshot and segment settings for individual clusters.
+    ///
+    /// Each key is a cluster name, or a name prefix followed by `*`. An exact name takes precedence, followed by the
+    /// longest matching prefix.
     public var clusters: [String: ClusterSettings] = [:]
 
     // MARK: State machines
 
-    /// When a cluster runs a higher version of its state machine.
+    /// The policy that determines when a cluster switches to a newer version of its state machine.
+    ///
+    /// The default is ``MachineUpgrade/all``. With any other policy, upgrading the format level requires an operator's
+    /// approval.
     public var machineUpgrade = MachineUpgrade.all
-    /// Members compare their replies over ranges of this many entries; 0 to compare nothing. Must be the same on all
-    /// nodes.
+    /// The number of log entries in each range over which members compare their replies to detect divergence.
+    ///
+    /// The default is 4,096, and 0 disables all comparisons. The value must be the same on all nodes.
     public var comparedEntries = 4_096
-    /// The fewest entries between two comparisons of whole states.
+    /// The minimum number of log entries between comparisons of the members' complete states.
+    ///
+    /// The default is 262,144.
     public var comparedStateInterval = 262_144
-    /// Which servers halt when their state differs from that of a majority.
+    /// The policy that determines which members stop applying commands when they diverge from the majority.
+    ///
+    /// The default is ``HaltDiffering/shipped``.
     public var haltDiffering = HaltDiffering.shipped
 
     // MARK: Clusters and their members
 
-    /// How long the start of a cluster waits for the other members once a majority runs.
+    /// The time that the creation of a cluster waits for the remaining members after a majority has started.
+    ///
+    /// The default is 500 ms.
     public var startGrace: Duration = .milliseconds(500)
-    /// How often a node that lacks a member is asked to start it.
+    /// The interval at which another node is asked to start a member that is missing on that node.
+    ///
+    /// The default is 1 second.
     public var lateStartInterval: Duration = .seconds(1)
-    /// How long a deleted cluster is remembered at least. A client that does not know how its first attempt to start
-    /// the cluster ended may try again for this long.
+    /// The minimum time for which the node keeps the record of a deleted cluster, unless ``deletionsMax`` is exceeded.
+    ///
+    /// During this time, a client can safely retry a request to create the cluster whose outcome is unknown. The
+    /// default is 10 minutes.
     public var deletionMemory: Duration = .seconds(600)
-    /// How many deleted clusters are remembered at most for nodes that have not heard of the deletion.
+    /// The maximum number of records of deleted clusters that the node keeps.
+    ///
+    /// The records inform nodes that missed a deletion. Beyond the limit, the oldest records are discarded. The default
+    /// is 1,000,000. The value must be positive.
     public var deletionsMax = 1_000_000
-    /// How many deleted clusters are remembered in any case.
+    /// The number of records of deleted clusters that the node keeps even after all nodes have confirmed the deletions.
+    ///
+    /// The default is 16,384. ``deletionsMax`` takes precedence.
     public var deletionsMin = 16_384
-    /// How long after a node came back with an empty data directory its members are replaced, unless another node is
-    /// empty too. `nil` to replace them only when an operator says so.
+    /// The time to wait before rebuilding the members of a node that returns with an empty data directory.
+    ///
+    /// With `nil`, or while several nodes are empty, the members are rebuilt only at an operator's request. Zero means
+    /// no delay, unlike `rebuild-after-seconds`, where 0 disables the automatic rebuild. The default is 10 minutes, and
+    /// the maximum is 365 days.
     public var rebuildAfter: Duration? = .seconds(600)
-    /// Whether leaders on this node add, move and remove the members of managed clusters, and spread leadership.
+    /// Whether leaders on this node automatically add, move and remove the members of managed clusters, and balance
+    /// leadership.
+    ///
+    /// The default is `true`. Use the same value on all nodes.
     public var healsAutomatically = true
-    /// How long a voter must not have heard from a node before its managed cluster moves its member away from that node.
-    /// `nil` for never.
+    /// The time for which a node must be unreachable before managed clusters move their members to other nodes.
+    ///
+    /// `nil` disables replacement. Zero does not, unlike 0 for `replace-after-seconds`. The default is 30 minutes, and
+    /// the maximum is 365 days.
     public var replaceAfter: Duration? = .seconds(1_800)
-    /// How long a node must have been well before members or leaders are moved to it. A new leader is left alone for as long,
-    /// and a new member may stall for as long.
+    /// The time for which a node must be healthy before members or leadership are moved to the node. Also the time for
+    /// which a new leader is exempt from balancing, and for which a new member may make no progress.
     package var stableAfter = Duration.seconds(60)
-    /// Whether the node coordinates a census. Tests turn that off to have a fleet as it is during an upgrade.
+    /// Whether the node may coordinate the census that creates the catalogue. Tests disable the census to simulate a
+    /// fleet during an upgrade.
     package var keepsCatalogue = true
-    /// Whether an empty node gives an existing fleet time to dial it before it creates a cluster or becomes ready.
+    /// Whether a node with an empty data directory waits for an existing fleet to connect before the node creates a
+    /// cluster or becomes ready.
     package var awaitsFleet = true
-    /// For how many days the data of deleted servers is kept, if there is room; 0 to remove it at once.
+    /// The number of days for which the files of deleted members are retained for recovery.
+    ///
+    /// The files are removed earlier if disk space is low. The default is 7, and 0 removes the files immediately.
     public var discardedDays = 7
 
     // MARK: Reports
 
-    /// The node's data directory, as overviews name it. The kernel itself opens no files.
+    /// The path of the data directory that the node's status reports show.
+    ///
+    /// The kernel itself opens no files. A node overwrites this value at startup, so set
+    /// `NodeConfiguration.dataDirectory` instead.
     public var dataDirectory = ""
-    /// The zone that the node is in, such as a rack or a data centre, at most 255 bytes. The roster has it, and
-    /// the members of a new cluster are spread over zones.
+    /// The node's failure domain, such as a rack or a data centre.
+    ///
+    /// The zone is shared with the other nodes, and the members of a new cluster are spread across zones. The name must
+    /// not exceed 255 bytes, and is empty by default.
     public var zone = ""
 
-    /// The defaults.
+    /// Creates a configuration with the default values.
     public init() {}
 }

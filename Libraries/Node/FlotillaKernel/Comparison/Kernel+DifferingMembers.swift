@@ -4,31 +4,35 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Which servers halt when their replies or states differ from those of a majority of their cluster's voters.
+/// A policy that determines which members halt when their replies or state diverge from a majority of the voters.
+///
+/// A halted member stops applying commands, but continues to store log entries and to vote until it is replaced.
 public enum HaltDiffering: String, Sendable, CaseIterable {
-    /// Servers whose state machines come with Flotilla, which are known to be deterministic. This is the default.
+    /// Halts a diverging member only if it runs a built-in state machine, which is known to be deterministic. This is
+    /// the default.
     case shipped
-    /// All servers.
+    /// Halts every diverging member, including members that run your own state machines.
     case all
-    /// No server. Differences are only logged.
+    /// Reports divergence without halting any member.
     case none
 }
 
-/// What is to happen to a server that differs from a majority.
+/// The pending or completed halt of a member that has diverged from the majority.
 struct Divergence {
     var failure: MachineFailure
-    /// When it halts at the latest, even if it still leads; `nil` once it has halted.
+    /// The deadline at which the member halts even if it is still the leader, or `nil` after it has halted.
     var haltsBy: Instant?
 }
 
-/// Servers that differ from a majority. Their state is wrong for good, and so may be each of their snapshots. Only a
-/// new server that gets the leader's state can repair that. Their logs and votes are still right, so they halt but take
-/// part in their clusters until they are replaced.
+/// Handles members that have diverged from the majority.
+///
+/// The state of such a member is permanently wrong, and any of its snapshots may be wrong too. The only repair is a
+/// replacement member that receives the leader's state. The member's Raft log and votes are still correct, so the
+/// member halts but participates in its cluster until it is replaced.
 extension Kernel {
-    /// Halts a server that differs from a majority, if the configuration says so. A leader hands over its leadership
-    /// first.
+    /// Halts a diverging member if `haltDiffering` requires it. A leader transfers leadership first.
     ///
-    /// - Parameter majority: the members that agree.
+    /// - Parameter majority: The members that agree with each other.
     func halt(_ server: HostedServer, differingFrom majority: [ServerUID], _ difference: MemberDifference) {
         guard mustHalt(server), server.divergence == nil, server.failure == nil else { return }
         let message =
@@ -40,7 +44,7 @@ extension Kernel {
         trackTimeouts(of: server)
         // With a handover, clients hardly notice that the leader halts.
         handOver(server, because: .differs) { $0.filter { majority.contains($0.uid) } }
-        // Another transfer may have been under way already, and is as good.
+        // Wait for any leadership transfer in progress, including a transfer that started for another reason.
         if server.core.transferTarget == nil { haltDiffering(server) }
     }
 
@@ -56,12 +60,12 @@ extension Kernel {
         guard let divergence = server.divergence else { return }
         server.divergence?.haltsBy = nil
         if server.failure == nil { halt(server, divergence.failure, isLocal: true) }
-        // The second time, a new server here would be no better: the node's memory may be broken.
+        // Do not replace a cluster's member on this node twice. Repeated divergence may indicate faulty memory.
         guard !replacedClusters.contains(server.creation.clusterID) else { return }
         requestReplacement(of: server, because: divergence.failure.message)
     }
 
-    /// Halts servers that differ and no longer lead, or have led for too long.
+    /// Halts diverging members that are no longer leaders, or whose deadline for transferring leadership has passed.
     func checkDivergences() {
         for server in trackedServers where !server.isDeleted {
             guard let limit = server.divergence?.haltsBy else { continue }

@@ -1,10 +1,14 @@
-/// When a cluster may begin to run a newer version of its machine.
+/// A policy that determines when a cluster switches to a newer version of its state machine.
 public enum MachineUpgrade: String, Sendable, CaseIterable {
-    /// When all members can run it, as far as their nodes have said. No member ever falls behind.
+    /// Switches when the nodes of all members have reported support for the version, so every member can continue to
+    /// apply commands. This is the default.
     case all
-    /// When the leader can run it. The other members keep the log, but apply nothing until their nodes can run it, too.
+    /// Switches as soon as the leader supports the version, without checking for a majority.
+    ///
+    /// Members without support continue to store log entries, but stop applying them until their nodes are upgraded.
     case quorum
-    /// When all members can run it and an operator has approved it. Until then each node can return to the release
-    /// before.
+    /// Switches when all members support the version and an operator has approved it with `flotilla upgrade finish`.
+    ///
+    /// Until then, every node can be rolled back to the previous release.
     case manual
 }

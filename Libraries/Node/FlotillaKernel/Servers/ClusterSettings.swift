@@ -1,19 +1,22 @@
-/// Settings that a node uses for the servers of some clusters only. Where a value is `nil`, the node's own setting
-/// counts.
+/// Snapshot and segment settings that override a node's settings for individual clusters.
+///
+/// Add the overrides to ``KernelConfiguration/clusters``. For each property that is `nil`, the node's setting applies.
 public struct ClusterSettings: Equatable, Sendable {
-    /// See `KernelConfiguration.snapshotBytes`.
+    /// The number of bytes of log entries between automatic snapshots. Overrides ``KernelConfiguration/snapshotBytes``.
     public var snapshotBytes: Int?
-    /// See `KernelConfiguration.snapshotInterval`.
+    /// The minimum number of log entries between requested snapshots. Overrides
+    /// ``KernelConfiguration/snapshotInterval``.
     public var snapshotInterval: Int?
-    /// See `KernelConfiguration.checkpointInterval`.
+    /// The minimum number of log entries between checkpoints. Overrides ``KernelConfiguration/checkpointInterval``.
     public var checkpointInterval: Int?
-    /// See `KernelConfiguration.logTail`.
+    /// The number of log entries to retain before a snapshot. Overrides ``KernelConfiguration/logTail``.
     public var logTail: Int?
-    /// The most entries in a segment.
+    /// The maximum number of log entries in a segment file. Overrides `NodeConfiguration.segmentMaxEntries`.
     public var segmentMaxEntries: Int?
-    /// The most bytes of entries in a segment; a single entry may be longer.
+    /// The maximum size of the log entries in a segment file, in bytes, unless a single entry is larger. Overrides
+    /// `NodeConfiguration.segmentMaxBytes`.
     public var segmentMaxBytes: Int?
 
-    /// No value is set.
+    /// Creates settings without any overrides.
     public init() {}
 }
