@@ -1,46 +1,49 @@
 import NIOCore
 
-/// A request of an archiver, which backs clusters up and restores them.
+/// A request from an archiver, which backs up and restores clusters.
 ///
-/// A backup uses `watch`, `readSnapshot` and `readLog`. A restore makes the first server of a new cluster with
-/// `restoreServer`, and fills it with `restorePart` and `restoreEntries`.
+/// A backup uses `watch`, `readSnapshot` and `readLog`. A restore creates the first member of a new cluster with
+/// `restoreServer`, and uploads the data with `restorePart` and `restoreEntries`.
 @_documentation(visibility: internal)
 public enum ArchiveRequest: Equatable, Sendable {
-    /// Which snapshots have the servers of this node taken since the announcement with a number? Answered by
-    /// `announced` as soon as there is one, or without any when `timeoutMilliseconds` have passed.
+    /// Polls for the snapshots that the node's members have taken since the given announcement number. The node
+    /// responds with `announced` as soon as a new snapshot exists, or with an empty list at the timeout.
     case watch(after: UInt64, timeoutMilliseconds: UInt32)
-    /// Reads a chunk of a server's snapshot; without a name, of its newest. Answered by `snapshot`.
+    /// Reads a chunk of a member's snapshot, or of the newest snapshot if the name is `nil`. The response is
+    /// `snapshot`.
     ///
-    /// The node keeps a snapshot for 30 seconds after it was last read, even if a newer one replaces it.
+    /// The node retains a snapshot for 30 seconds after the last read, even if a newer snapshot exists.
     case readSnapshot(ServerUID, SnapshotName?, SnapshotPosition)
-    /// Reads committed entries of a server's log, from an index on. Answered by `log` as soon as there is one, or
-    /// without any when `timeoutMilliseconds` have passed.
+    /// Reads committed entries of a member's Raft log, starting at an index. The node responds with `log` as soon as an
+    /// entry is available, or without entries at the timeout.
     case readLog(ServerUID, from: LogIndex, timeoutMilliseconds: UInt32)
-    /// Makes a server that waits for a snapshot. Answered by `done` once its record is durable.
+    /// Creates a member that waits for a snapshot. The response is `done` once the member's creation is durable.
     case restoreServer(RestoreServer)
-    /// Writes a chunk of the snapshot to such a server. Answered by `restored`, which says where the next chunk must
-    /// begin.
+    /// Uploads a snapshot chunk to a member that `restoreServer` created. The response is `restored`, which gives the
+    /// position of the next chunk.
     case restorePart(ServerUID, SnapshotName, SnapshotPosition, SnapshotPart.Content)
-    /// Appends consecutive entries that follow the snapshot. Answered by `done` once they are applied.
+    /// Appends consecutive entries that follow the snapshot. The response is `done` once they are applied.
     ///
-    /// The last entry of a restore must be a configuration in which the server votes. It can lead from then on, like
-    /// any other.
+    /// The last entry of a restore must be a configuration that makes the member a voter. The member can then become
+    /// leader.
     case restoreEntries(ServerUID, ByteBuffer, timeoutMilliseconds: UInt32)
 
-    /// The first server of a cluster that is restored from an archive.
+    /// A request to create the first member of a cluster that is restored from an archive.
     public struct RestoreServer: Equatable, Sendable {
-        /// The identity of the new cluster.
+        /// The ID of the new cluster.
         public var cluster: ClusterID
+        /// The name of the new cluster.
         public var name: ClusterName
-        /// The identity of the server's storage, which must be new.
+        /// The member's ID, which must not have been used before.
         public var uid: ServerUID
-        /// The name of the state machine, as registered at the nodes.
+        /// The name under which the state machine is registered on the nodes.
         public var machine: String
         /// The encoded configuration of the state machine.
         public var machineConfiguration: ByteBuffer
-        /// How long the server's record may take to become durable.
+        /// The time allowed for the member's creation to become durable.
         public var timeoutMilliseconds: UInt32
 
+        /// Creates a request to restore a cluster's first member.
         public init(
             cluster: ClusterID, name: ClusterName, uid: ServerUID, machine: String, machineConfiguration: ByteBuffer,
             timeoutMilliseconds: UInt32
@@ -91,7 +94,7 @@ public enum ArchiveRequest: Equatable, Sendable {
         }
     }
 
-    /// Reads the body of a frame; `nil` if its type is not one of these.
+    /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
     public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ArchiveRequest? {
         var reader = WireReader(body)
         switch type {

@@ -1,12 +1,12 @@
 import NIOCore
 
-/// The answer of a node to an `ArchiveRequest`.
+/// A node's response to an `ArchiveRequest`.
 @_documentation(visibility: internal)
 public enum ArchiveResponse: Equatable, Sendable {
     case announced(SnapshotAnnouncements)
     case snapshot(SnapshotRead)
     case log(LogRead)
-    /// Where the next chunk of the snapshot must begin; `nil` once the server has the whole snapshot and has restored
+    /// Where the next chunk of the snapshot must begin; `nil` once the member has the whole snapshot and has restored
     /// its state machine from it.
     case restored(next: SnapshotPosition?)
 
@@ -30,7 +30,7 @@ public enum ArchiveResponse: Equatable, Sendable {
         }
     }
 
-    /// Reads the body of a frame; `nil` if its type is not one of these.
+    /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
     public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ArchiveResponse? {
         var reader = WireReader(body)
         switch type {
@@ -43,16 +43,19 @@ public enum ArchiveResponse: Equatable, Sendable {
     }
 }
 
-/// The snapshots that the servers of a node have taken.
+/// The snapshots that the members on a node have taken.
 @_documentation(visibility: internal)
 public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
+    /// The announcement of one snapshot.
     public struct Snapshot: Equatable, Sendable {
+        /// The name of the member's cluster.
         public var cluster: ClusterName
-        /// The server that has taken it.
+        /// The member that took the snapshot.
         public var server: ServerUID
-        /// The last entry that it covers.
+        /// The index and term of the last entry that the snapshot covers.
         public var name: SnapshotName
 
+        /// Creates the announcement of a snapshot.
         public init(cluster: ClusterName, server: ServerUID, name: SnapshotName) {
             self.cluster = cluster
             self.server = server
@@ -60,15 +63,15 @@ public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
         }
     }
 
-    /// The number for the next `watch`.
+    /// The announcement number to pass to the next `watch` request.
     public var number: UInt64
-    /// Whether there may have been snapshots that the node has forgotten. The archiver then has to look at every
-    /// cluster.
+    /// Whether announcements may be missing because the node no longer remembers them. The archiver must then check
+    /// every cluster.
     public var isIncomplete: Bool
     /// The snapshots, oldest first.
     public var snapshots: [Snapshot]
 
-    /// Announcements of these parts.
+    /// Creates a list of announcements.
     public init(number: UInt64, isIncomplete: Bool, snapshots: [Snapshot]) {
         self.number = number
         self.isIncomplete = isIncomplete
@@ -99,15 +102,17 @@ public struct SnapshotAnnouncements: Equatable, Sendable, WireCodable {
 /// A chunk of a snapshot.
 @_documentation(visibility: internal)
 public struct SnapshotRead: Equatable, Sendable, WireCodable {
-    /// The snapshot; index and term are 0 if the server has none.
+    /// The snapshot that was read. The index and term are 0 if the member has no snapshot.
     public var name: SnapshotName
     /// Where the chunk begins, as in the request.
     public var position: SnapshotPosition
+    /// The chunk's data, or `gone` if the member does not have the snapshot.
     public var content: SnapshotPart.Content
-    /// The encoded configuration of the state machine, which is not part of a snapshot. Only sent with the first bytes
-    /// of the file.
+    /// The state machine's encoded configuration, which is not part of a snapshot. The buffer is empty except in the
+    /// first chunk of the file.
     public var machineConfiguration: ByteBuffer
 
+    /// Creates the result of reading a snapshot chunk.
     public init(
         name: SnapshotName, position: SnapshotPosition, content: SnapshotPart.Content, machineConfiguration: ByteBuffer
     ) {
@@ -132,17 +137,18 @@ public struct SnapshotRead: Equatable, Sendable, WireCodable {
     }
 }
 
-/// Committed entries of a server's log.
+/// Committed entries of a member's log.
 @_documentation(visibility: internal)
 public struct LogRead: Equatable, Sendable, WireCodable {
-    /// The first entry that the server has. If it is above the requested index, the requested entry is gone.
+    /// The index of the member's first entry. If this index is above the requested index, the requested entry has been
+    /// compacted.
     public var first: LogIndex
-    /// The last entry that the server knows to be committed.
+    /// The last entry that the member knows to be committed.
     public var committed: LogIndex
-    /// Encoded entries back to back, from the requested index on.
+    /// The concatenated encoded entries, starting at the requested index.
     public var entries: ByteBuffer
 
-    /// Entries of these parts.
+    /// Creates the result of reading the log.
     public init(first: LogIndex, committed: LogIndex, entries: ByteBuffer) {
         self.first = first
         self.committed = committed

@@ -1,5 +1,4 @@
-/// How a client calls the auxiliary part of a member's state machine (Ra's aux machine), which each member has for
-/// itself.
+/// How a client calls a member's auxiliary state (Ra's aux machine), which is local to the member and not replicated.
 @_documentation(visibility: internal)
 public enum AuxCall: UInt8, Sendable, CaseIterable {
     /// Sends a command without waiting for a reply.

@@ -1,87 +1,86 @@
 import NIOCore
 
-/// A request of a client other than commands and queries. The node answers each with one frame of the same correlation:
-/// the answer that is named here, or `error`.
+/// A client request other than a command or a query.
 ///
-/// Requests for the leader name the leader's server. Any other server answers them with `notLeader`.
+/// The node responds with one frame that has the same correlation ID: either the response documented for the case, or
+/// `error`. A request for the leader contains the leader's member ID. Any other member responds with `notLeader`.
 @_documentation(visibility: internal)
 public enum ClientRequest: Equatable, Sendable {
-    /// Where are the members of a cluster, and which one leads? Answered by `located`. With `waits`, the node answers
-    /// once it knows a leader, or with `noLeader` when `timeoutMilliseconds` have passed.
+    /// Looks up a cluster's members and leader. The response is `located`. If `waits` is true, the node responds once
+    /// it knows a leader, or with `noLeader` at the timeout.
     case locate(cluster: ClusterName, waits: Bool, timeoutMilliseconds: UInt32)
-    /// Starts a cluster with a member on each named node. Answered by `clusterStarted`.
+    /// Starts a cluster with a member on each named node. The response is `clusterStarted`.
     case startCluster(StartCluster)
-    /// Lists the clusters that have a member on this node: a page in order of their names, after a name. Answered by
-    /// `clusters`.
+    /// Lists one page of the clusters that have a member on this node, sorted by name and starting after the given
+    /// name. The response is `clusters`.
     case listClusters(after: ClusterName?)
-    /// Lists the nodes that this node knows, itself included: a page in order of their names, after a name. Answered by
-    /// `nodes`.
+    /// Lists one page of the nodes that this node knows, including itself, sorted by name and starting after the given
+    /// name. The response is `nodes`.
     case listNodes(after: NodeName?)
-    /// Asks the leader for the members. Answered by `memberList`.
+    /// Asks the leader for the members. The response is `memberList`.
     case members(ServerUID)
-    /// Asks for the state and the metrics of the node, and of its servers after one, `limit` at most (0: all). Answered
-    /// by `nodeOverview`.
+    /// Requests the state and metrics of the node and of up to `limit` members, starting after the given member. A
+    /// limit of 0 requests all members. The response is `nodeOverview`.
     case overview(after: ServerID?, limit: UInt32)
-    /// Asks the leader to hand leadership over to the member on another node. Answered by `done` once that member
-    /// leads.
+    /// Asks the leader to transfer leadership to the member on another node. The response is `done` once that member is
+    /// the leader.
     case transferLeadership(ServerUID, to: NodeName, timeoutMilliseconds: UInt32)
-    /// Has a server start an election, if it is allowed to. Answered by `done` at once.
+    /// Asks a member to start an election if the member is eligible. The node responds with `done` immediately.
     case triggerElection(ServerUID)
-    /// Has a server take a snapshot of its state machine. Answered by `done` once it is durable, or at once if nothing
+    /// Asks a member to take a snapshot. The response is `done` once the snapshot is durable, or immediately if nothing
     /// was applied since the last snapshot.
     case takeSnapshot(ServerUID, timeoutMilliseconds: UInt32)
-    /// Asks the leader to change a member. Answered by `memberChanged`: with `waits`, once the change is committed,
-    /// otherwise as soon as it is in the log.
+    /// Asks the leader to change the membership. The response is `memberChanged`, which is sent once the change is
+    /// committed if `waits` is true, and otherwise once the change is appended.
     case changeMembers(ServerUID, MemberChange, waits: Bool, timeoutMilliseconds: UInt32)
-    /// Asks the leader to open a client session. Answered by `sessionOpened`. Each request opens another session; one
-    /// that nobody keeps alive expires.
+    /// Asks the leader to open a client session. The response is `sessionOpened`. Every request opens a new session,
+    /// which expires unless the client renews it.
     ///
-    /// `home` is the client's own node, if it has one.
+    /// `home` is the client's own node, or `nil` if the client has none.
     case openSession(ServerUID, home: NodeName?, timeoutMilliseconds: UInt32)
-    /// The same with a lease that the client has chosen, one of `Limits.chosenLeases`. The answer says which lease the
-    /// session has: a cluster without `FormatLevel.sessionLeases` gives that of its leader.
+    /// Opens a session like `openSession`, and requests a lease within `Limits.chosenLeases`. The response contains the
+    /// granted lease. A cluster below `FormatLevel.sessionLeases` grants the lease that is configured on its leader.
     case openSessionWithLease(ServerUID, home: NodeName?, timeoutMilliseconds: UInt32, leaseMilliseconds: UInt32)
-    /// Tells the leader that the client of these sessions is alive. Answered by `done`.
+    /// Asks the leader to renew the leases of these sessions. The response is `done`.
     case keepSessions(ServerUID, [UInt64])
-    /// Tells the leader that the client does not need these sessions any more. Answered by `done` as soon as their end
-    /// is in the log.
+    /// Asks the leader to close these sessions. The response is `done` once the entry that closes them is appended.
     case endSessions(ServerUID, [UInt64])
-    /// Sends a command to the auxiliary part of a member's state machine. Answered by `auxReply`, or by `done` for
+    /// Sends a command to the auxiliary part of a member's state machine. The response is `auxReply`, or `done` for
     /// `AuxCall.tell`.
     case auxCommand(ServerUID, ByteBuffer, AuxCall)
-    /// Asks the leader to delete the whole cluster with its data. Answered by `done` once that is committed and
-    /// applied, or with `timeout`: the cluster may still be deleted then. If it is being deleted already, the answer
-    /// waits for that.
+    /// Asks the leader to delete the cluster and its data. The response is `done` once the deletion is committed and
+    /// applied. After a `timeout` error, the cluster may still be deleted. If a deletion is already in progress, the
+    /// request waits for that deletion.
     case deleteCluster(ServerUID, timeoutMilliseconds: UInt32)
-    /// Has the node start, stop, delete or otherwise control its own server of a cluster. Answered by `done`
-    /// afterwards.
+    /// Asks the node to start, stop, delete or otherwise control its member of a cluster. The response is `done` once
+    /// the action is complete.
     case controlServer(ClusterName, ServerControl, timeoutMilliseconds: UInt32)
-    /// Has the node connect to another node, so that both can have members of the same clusters. Answered by `done`
-    /// once they are connected.
+    /// Asks the node to connect to another node, so that both can host members of the same clusters. The response is
+    /// `done` once the nodes are connected.
     case meetNode(NodeName, NodeAddress, timeoutMilliseconds: UInt32)
-    /// Has the node forget another one that will never return, under the given identities. Answered by `done` once that
-    /// is durable, or with `refused` while one of them is up or has a member of a cluster that this node knows.
-    /// `isTrial` gets the same answer and changes nothing.
+    /// Marks the given IDs of a permanently removed node as forgotten. The response is `done` once the marks are
+    /// durable. The request fails with `refused` if a node with one of the IDs is up, or hosts a member of a cluster
+    /// that the receiver knows. `isTrial` requests a dry run, which has the same response but changes nothing.
     ///
-    /// Without identities the answer is `identities`: those under which this node knows the other one as down, or
-    /// `invalidArgument` if there are none.
+    /// If the list is empty, the response is `identities`, with the IDs that the receiver knows under the name and that
+    /// are down. The request fails with `invalidArgument` if there is no such ID.
     case forgetNode(NodeName, [NodeID], isTrial: Bool, timeoutMilliseconds: UInt32)
-    /// Asks which versions of the state machines the node can run, and which are approved. Answered by `versions`.
+    /// Asks which versions of the state machines the node can run, and which are approved. The response is `versions`.
     case listVersions
-    /// Has the node approve versions of state machines, and tell the other nodes. Answered by `done` once that is
-    /// durable.
+    /// Asks the node to approve state machine versions, and to forward the approvals to the other nodes. The response
+    /// is `done` once the approvals are durable.
     case approveVersions([Approval])
-    /// Tells the node that a node has lost its disk for good and runs on an empty data directory. Its old identity is marked
-    /// replaced, and its members are replaced without delay. Answered by `done` once the mark is durable, or with
-    /// `invalidArgument` if this node knows no such old identity.
+    /// Declares that the named node has permanently lost its data and now runs on an empty data directory. The node's
+    /// old ID is marked as replaced, and its members are replaced without delay. The response is `done` once the mark
+    /// is durable, or `invalidArgument` if the receiver knows no old ID.
     case rebuildNode(NodeName)
-    /// Waits until a server has applied an entry. Answered by `done`, with `timeout` if it takes too long, or with
-    /// `overwritten` if the log has an entry of another term at this index.
+    /// Waits until a member has applied an entry. The response is `done`. The request fails with `timeout` if the entry
+    /// is not applied in time, and with `overwritten` if the entry at that index has a different term.
     case awaitApplied(ServerUID, AppliedEntry, timeoutMilliseconds: UInt32)
-    /// Reads an entry of a server's log, committed or not. Answered by `entryRead`.
+    /// Reads an entry of a member's log, committed or not. The response is `entryRead`.
     case readEntry(ServerUID, LogIndex, timeoutMilliseconds: UInt32)
-    /// Starts one server of a cluster whose other members are started separately. Answered by `done` once its record is
-    /// durable. The server campaigns only after `triggerElection`, or once it has heard of a leader.
+    /// Starts one member of a cluster whose other members are started separately. The response is `done` once the
+    /// member's creation is durable. The member campaigns only after `triggerElection`, or after learning of a leader.
     case startServer(StartServer)
     /// A request of an archiver.
     case archive(ArchiveRequest)
@@ -189,7 +188,7 @@ public enum ClientRequest: Equatable, Sendable {
         }
     }
 
-    /// Reads the body of a frame; `nil` if its type is not that of a request.
+    /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
     public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ClientRequest? {
         var reader = WireReader(body)
         switch type {

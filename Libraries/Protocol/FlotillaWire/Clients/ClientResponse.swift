@@ -1,13 +1,13 @@
 import NIOCore
 
-/// The answer of a node to a `ClientRequest`.
+/// A node's response to a `ClientRequest`.
 @_documentation(visibility: internal)
 public enum ClientResponse: Equatable, Sendable {
     case located(Located)
     case clusterStarted(ClusterStarted)
     case clusters(ClusterPage)
     case nodes(NodePage)
-    /// The identities under which the node knows another one.
+    /// The node IDs that the responding node knows under the requested name, and that are down.
     case identities([NodeID])
     case versions(NodeVersions)
     case memberList(MemberList)
@@ -16,7 +16,7 @@ public enum ClientResponse: Equatable, Sendable {
     case sessionOpened(SessionOpened)
     /// The reply of the auxiliary part of a member's state machine.
     case auxReply(ByteBuffer)
-    /// An entry of a server's log; `nil` if the server does not have it, or a snapshot has replaced it.
+    /// An entry of a member's log; `nil` if the member does not have it, or a snapshot has replaced it.
     case entryRead(LogEntry?)
     case archive(ArchiveResponse)
     case fleet(FleetResponse)
@@ -67,7 +67,7 @@ public enum ClientResponse: Equatable, Sendable {
         }
     }
 
-    /// Reads the body of a frame; `nil` if its type is not that of a response.
+    /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
     public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> ClientResponse? {
         var reader = WireReader(body)
         switch type {

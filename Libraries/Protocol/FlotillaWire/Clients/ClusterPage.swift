@@ -2,18 +2,22 @@ import NIOCore
 
 /// A page of the clusters that have a member on a node.
 public struct ClusterPage: Equatable, Sendable, WireCodable {
+    /// A summary of one cluster, as known to the responding node.
     public struct Cluster: Equatable, Sendable {
+        /// The cluster's unique ID.
         public var id: ClusterID
+        /// The cluster's name.
         public var name: ClusterName
-        /// The name of its state machine, as registered at the nodes.
+        /// The name under which the cluster's state machine is registered on the nodes.
         public var machine: String
-        /// The leader, if the node knows one.
+        /// The cluster's leader, or `nil` if the node knows no leader.
         public var leader: ServerID?
-        /// The members as the node knows them.
+        /// The cluster's members, as known to the node.
         public var members: [ServerID]
-        /// The version of the state machine that the node's member runs; `nil` from a node of an older release.
+        /// The state machine version that the node's member runs, or `nil` if the node runs release 0.1.
         public var version: MachineVersion?
 
+        /// Creates a summary of a cluster.
         public init(
             id: ClusterID, name: ClusterName, machine: String, leader: ServerID?, members: [ServerID],
             version: MachineVersion? = nil
@@ -27,11 +31,12 @@ public struct ClusterPage: Equatable, Sendable, WireCodable {
         }
     }
 
-    /// The clusters, in order of their names.
+    /// The clusters on this page, sorted by name.
     public var clusters: [Cluster]
-    /// Whether more clusters follow.
+    /// Whether more clusters follow on another page.
     public var more: Bool
 
+    /// Creates a page of clusters.
     public init(clusters: [Cluster], more: Bool) {
         self.clusters = clusters
         self.more = more

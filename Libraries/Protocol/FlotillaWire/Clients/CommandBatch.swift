@@ -1,32 +1,35 @@
 import NIOCore
 
-/// How soon the leader appends commands to the log.
+/// The priority with which the leader appends a command to the Raft log.
 public enum CommandPriority: UInt32, Sendable, CaseIterable {
-    /// At once.
+    /// The leader appends the command immediately.
     case normal = 0
-    /// A few at a time, when commands of normal priority leave room. They keep their own order.
+    /// The leader queues the command until normal commands leave spare capacity.
+    ///
+    /// Low-priority commands are appended in small batches and stay in order among themselves. Normal commands that
+    /// were sent later can overtake them.
     case low = 1
 }
 
-/// The body of a `commands` frame: commands for one server, each already in the form of a log entry's body.
+/// The body of a `commands` frame: commands for one member, each already in the form of a log entry's body.
 ///
 /// | bytes | field |
 /// | --- | --- |
-/// | 16 | UID of the server |
+/// | 16 | UID of the member |
 /// | 4 | how many commands follow |
 /// | 4 | `CommandPriority` |
 ///
-/// Then for each command: 4 bytes length of the body, 4 bytes CRC32C of the body, 8 bytes correlation, and the body,
-/// which is a `CommandPrefix` and the command of the state machine. The client computes the checksum. The leader
-/// verifies it once and copies it into the entry's header, so it protects the command all the way from the client to
-/// every disk.
+/// Each command then has a 4-byte body length, the body's 4-byte CRC32C, an 8-byte correlation ID, and the body. The
+/// body is a `CommandPrefix` followed by the state machine's command. The client computes the checksum. The leader
+/// verifies the checksum once and copies it into the entry's header, so the same checksum protects the command from the
+/// client to every disk.
 @_documentation(visibility: internal)
 public enum CommandBatch {
     public static let headByteCount = 24
     /// The length of the fields before each body.
     public static let itemByteCount = 16
 
-    /// Appends the head. `setCount` fills in the number of commands afterwards.
+    /// Appends the header. `setCount` fills in the number of commands afterwards.
     public static func begin(
         target: ServerUID, priority: CommandPriority = .normal, into buffer: inout ByteBuffer
     ) {
@@ -57,7 +60,7 @@ public enum CommandBatch {
         return length
     }
 
-    /// Fills in the number of commands of the batch whose head is at `start`.
+    /// Fills in the number of commands of the batch whose header is at `start`.
     public static func setCount(_ count: Int, from start: Int, in buffer: inout ByteBuffer) {
         buffer.setInteger(UInt32(count), at: start + 16, endianness: .little)
     }

@@ -1,9 +1,9 @@
 import NIOCore
 
-/// Which server answers a command, and when. Nodes serve `none`, `leader` and `afterAppend`.
+/// Selects which member replies to a command, and when. Nodes support only `none`, `leader` and `afterAppend`.
 @_documentation(visibility: internal)
 public enum ReplyMode: UInt8, Sendable, CaseIterable {
-    /// No server.
+    /// No member replies.
     case none = 0
     /// The leader, once the command is committed and applied.
     case leader = 1
@@ -17,22 +17,24 @@ public enum ReplyMode: UInt8, Sendable, CaseIterable {
 
 /// The bytes before the state machine's command in an entry's body.
 ///
-/// Byte 0 is the reply mode. Byte 1 says which optional parts follow. Bit 0: session, serial and lowest open serial,
-/// three 64-bit numbers. Bit 1: the origin, a 64-bit client number and a 64-bit correlation. Bytes 2 and 3 are zero.
+/// Byte 0 is the reply mode, byte 1 has a flag for each optional part that follows, and bytes 2 and 3 are zero. Bit 0
+/// of the flags announces the session ID, the serial and the lowest open serial. Bit 1 announces the origin, which is a
+/// client number and a correlation ID. All of these numbers have 64 bits.
 @_documentation(visibility: internal)
 public struct CommandPrefix: Equatable, Sendable {
     /// The length of a prefix without optional parts.
     public static let shortByteCount = 4
-    /// The bit for a session, in the first four bytes read as a little-endian number.
+    /// The flag for the session fields, when the first four bytes are read as a little-endian integer.
     public static let sessionFlag: UInt32 = 1 << 8
 
-    /// The place of a command in its client session, by which the cluster applies it only once.
+    /// The session fields of a command, which let the cluster detect duplicates and apply the command only once.
     public struct Session: Equatable, Sendable {
-        /// The number of the session in its cluster.
+        /// The session's ID within its cluster.
         public var id: UInt64
-        /// The number of the command in the session, from 1 on. A command keeps it when it is sent again.
+        /// The command's sequence number within the session, starting at 1. A retry has the same serial.
         public var serial: UInt64
-        /// The lowest serial whose reply the client has not received yet. The cluster forgets the replies below it.
+        /// The lowest serial whose reply the client has not received. The cluster discards the replies to lower
+        /// serials.
         public var lowestOpenSerial: UInt64
         public init(id: UInt64, serial: UInt64, lowestOpenSerial: UInt64) {
             self.id = id
@@ -40,7 +42,7 @@ public struct CommandPrefix: Equatable, Sendable {
             self.lowestOpenSerial = lowestOpenSerial
         }
 
-        /// Writes the numbers into a body whose prefix has room for a session.
+        /// Overwrites the session fields of an encoded command, whose prefix must already contain session fields.
         public func store(to body: UnsafeMutableRawBufferPointer) {
             precondition(
                 body.count >= shortByteCount + 24 && body[1] & 1 != 0, "a command without room for its session")
@@ -49,18 +51,20 @@ public struct CommandPrefix: Equatable, Sendable {
             body.storeBytes(of: lowestOpenSerial.littleEndian, toByteOffset: shortByteCount + 16, as: UInt64.self)
         }
 
-        /// Whether the numbers are possible: serials start at 1, and a command lies within the window of open serials.
+        /// Whether the fields are valid: IDs and serials start at 1, and the serial must be within the session's
+        /// window.
         public var isInOrder: Bool {
             id > 0 && lowestOpenSerial > 0 && serial >= lowestOpenSerial
                 && serial - lowestOpenSerial < Limits.openCommandsPerSession
         }
     }
 
-    /// The client that sent a command, so that a later leader could answer it.
+    /// Identifies the client that sent a command, so that a later leader could reply. Nodes do not accept this part
+    /// yet.
     public struct Origin: Equatable, Sendable {
         /// The random number of the client.
         public var client: UInt64
-        /// The correlation that the client gave the command.
+        /// The correlation ID that the client gave the command.
         public var correlation: UInt64
         public init(client: UInt64, correlation: UInt64) {
             self.client = client
@@ -68,11 +72,11 @@ public struct CommandPrefix: Equatable, Sendable {
         }
     }
 
-    /// Which server answers.
+    /// Which member replies, and when.
     public var replyMode: ReplyMode
-    /// The command's place in its session, if it has one.
+    /// The session fields, or `nil` for a command without a session.
     public var session: Session?
-    /// The client that sent it, if that is recorded.
+    /// The client that sent the command, or `nil` if the client is not recorded.
     public var origin: Origin?
 
     public init(replyMode: ReplyMode = .leader, session: Session? = nil, origin: Origin? = nil) {
@@ -99,7 +103,8 @@ public struct CommandPrefix: Equatable, Sendable {
         }
     }
 
-    /// The length of the prefix at the start of a body; `nil` if this version does not know its form.
+    /// Returns the length of the prefix at the start of `body`, or `nil` if the prefix is incomplete or has an unknown
+    /// format.
     @inlinable
     public static func length(in body: UnsafeRawBufferPointer) -> Int? {
         guard body.count >= shortByteCount, body[0] <= ReplyMode.afterAppend.rawValue, body[1] <= 3, body[2] == 0,
@@ -109,13 +114,13 @@ public struct CommandPrefix: Equatable, Sendable {
         return body.count >= length ? length : nil
     }
 
-    /// The place in a session of the command in a body; `nil` if it has none. `length(in:)` must have accepted the
-    /// prefix.
+    /// Returns the session fields of an encoded command, or `nil` if the command has no session. The caller must have
+    /// validated the prefix with `length(in:)`.
     @inlinable
     public static func session(in body: ByteBuffer) -> Session? { body.withUnsafeReadableBytes { session(in: $0) } }
 
-    /// The place in a session of the command in a body; `nil` if it has none. `length(in:)` must have accepted the
-    /// prefix.
+    /// Returns the session fields of an encoded command, or `nil` if the command has no session. The caller must have
+    /// validated the prefix with `length(in:)`.
     @inlinable
     public static func session(in body: UnsafeRawBufferPointer) -> Session? {
         guard body.count >= shortByteCount + 24, body[1] & 1 != 0, let base = body.baseAddress else { return nil }

@@ -1,22 +1,27 @@
 import NIOCore
 
-/// Requests that nodes before release 0.4 answer with `unsupported`. All have one frame type, and are answered by `done`.
+/// A client request that concerns healing or the catalogue.
+///
+/// All actions share one frame type, and the response is `done` unless documented otherwise. Nodes before release 0.4
+/// respond with `unsupported`.
 package struct HealingRequest: Equatable, Sendable {
     package enum Action: Equatable, Sendable {
-        /// Waits until the node is ready, and its member of a store is sound. Otherwise `notUpToDate` says what is missing.
+        /// Waits until the node is ready and its member of `store` has caught up. At the timeout, a `notUpToDate` error
+        /// says what is missing.
         case awaitReadiness(store: ClusterName?)
-        /// Has a leader commit an intent. This one is answered by `memberChanged`.
+        /// Asks the leader to commit an intent. The response is `memberChanged`.
         case setIntent(ServerUID, Intent)
-        /// Frees a registered name that no node holds. Unless it is forced, all nodes must answer.
+        /// Releases a registered cluster name that no node holds. All nodes must respond unless `isForced` is true.
         case forgetCluster(ClusterName, isForced: Bool)
-        /// Shrinks a cluster to a server even if that sees a leader or a majority.
+        /// Makes a member the only member of its cluster, even if the member can reach a leader or a majority.
         case forceShrink(ClusterName, ServerUID?)
-        /// Asks the leader of the catalogue for a page of its names. This one is answered by `clusters`, without machines and
-        /// members.
+        /// Asks the catalogue's leader for a page of registered names. The response is `clusters`, with empty state
+        /// machine names and member lists.
         case listNames(after: ClusterName?)
     }
 
-    /// The type of their frames. It is no case of `FrameType`, since a new case would break the switches of programs.
+    /// The frame type. `FrameType` has no case for this number, because a new case would break exhaustive `switch`
+    /// statements in applications.
     package static let frameType: UInt8 = 140
 
     package var action: Action
@@ -53,7 +58,7 @@ package struct HealingRequest: Equatable, Sendable {
         buffer.writeLittle(timeoutMilliseconds)
     }
 
-    /// Reads the body of a frame; `nil` for a kind of a later release.
+    /// Decodes the body of a frame, or returns `nil` if the body's kind is unknown to this release.
     package static func decode(_ body: ByteBuffer) throws(WireError) -> HealingRequest? {
         var reader = WireReader(body)
         let action: Action

@@ -1,16 +1,18 @@
 import NIOCore
 
-/// What a node knows about where a cluster is.
+/// The members and the leader of a cluster, as known to one node.
 @_documentation(visibility: internal)
 public struct Located: Equatable, Sendable, WireCodable {
     /// Another cluster with the same name.
     public struct Namesake: Equatable, Sendable {
+        /// The other cluster's ID.
         public var cluster: ClusterID
-        /// A node with a server of it.
+        /// A node that hosts a member of the other cluster.
         public var node: NodeName
-        /// Whether it has one member only.
+        /// Whether the other cluster has only one member.
         public var isSingle: Bool
 
+        /// Creates a description of another cluster with the same name.
         public init(cluster: ClusterID, node: NodeName, isSingle: Bool) {
             self.cluster = cluster
             self.node = node
@@ -18,20 +20,22 @@ public struct Located: Equatable, Sendable, WireCodable {
         }
     }
 
+    /// The cluster's unique ID.
     public var cluster: ClusterID
-    /// The name of its state machine, as registered at the nodes.
+    /// The name under which the cluster's state machine is registered on the nodes.
     public var machine: String
-    /// The server of the node that answers.
+    /// The ID of the member on the responding node.
     public var local: ServerUID
-    /// The leader, if the node knows one.
+    /// The cluster's leader, or `nil` if the node knows no leader.
     public var leader: ServerUID?
-    /// The term of that leader, or the latest that the node knows.
+    /// The leader's term or, if no leader is known, the latest term that the node knows.
     public var term: Term
-    /// The members as the node knows them, with the addresses at which their nodes are reached now.
+    /// The members as known to the node, with the current addresses of their nodes.
     public var configuration: ClusterConfiguration
-    /// The other clusters of this name on connected nodes; `Limits.members` at most.
+    /// Up to `Limits.members` other clusters that have the same name and are hosted on connected nodes.
     public var namesakes: [Namesake] = []
 
+    /// Creates a cluster's location, with an empty list of namesakes.
     public init(
         cluster: ClusterID, machine: String, local: ServerUID, leader: ServerUID?, term: Term,
         configuration: ClusterConfiguration

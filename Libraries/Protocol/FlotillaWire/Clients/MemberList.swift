@@ -1,24 +1,32 @@
 import NIOCore
 
-/// A cluster's members as its leader sees them.
+/// A cluster's members and their replication progress, as reported by the leader.
 public struct MemberList: Equatable, Sendable, WireCodable {
+    /// The leader that reported the list.
     public var leader: ServerID
     /// The leader's term.
     public var term: Term
     /// The latest configuration that the leader has appended, committed or not.
     public var configuration: ClusterConfiguration
-    /// For each member, in the order of the configuration: the index up to which its log is known to match the
-    /// leader's.
+    /// For each member, the highest index at which the member's log is known to match the leader's log.
+    ///
+    /// The array has the same order as the members of ``configuration``.
     public var matched: [LogIndex]
-    /// For each member, in the order of the configuration: the next entry to be sent to it. For the leader itself, the
-    /// index after its last entry.
+    /// For each member, the index of the next entry that the leader will send.
+    ///
+    /// The array has the same order as the members of ``configuration``. The leader's own element is the index after
+    /// its last entry.
     public var next: [LogIndex]
-    /// The members that the cluster was started with, whether they are still members or not.
+    /// The members with which the cluster was created, including members that have since been removed.
     public var initial: [ServerID]
-    /// For each member, in the order of the configuration: whether the leader's node sees its node as up. Empty from a
-    /// leader of an older release.
+    /// For each member, whether the leader's node considers the member's node up.
+    ///
+    /// The array has the same order as the members of ``configuration``, and is empty if the leader runs release 0.1.
     public var isUp: [Bool]
 
+    /// Creates a member list.
+    ///
+    /// `matched` and `next` must have one element per member of `configuration`, and so must `isUp` unless it is empty.
     public init(
         leader: ServerID, term: Term, configuration: ClusterConfiguration, matched: [LogIndex], next: [LogIndex],
         initial: [ServerID], isUp: [Bool] = []

@@ -1,11 +1,15 @@
 import NIOCore
 
-/// A counter or a gauge. Names are part of the public interface: new ones are added, none is removed.
+/// The name and value of a metric, which is either a counter or a gauge.
+///
+/// The names of Flotilla's metrics are public API. Later releases may add names, but do not remove them.
 public struct NamedValue: Equatable, Sendable {
-    /// Lower case with underscores. Counters end in `_total`; a unit is at the end.
+    /// The metric's name in snake case, with the unit as a suffix. The name of a counter ends in `_total`.
     public var name: String
+    /// The metric's value.
     public var value: UInt64
 
+    /// Creates a metric with a name and a value.
     public init(_ name: String, _ value: UInt64) {
         self.name = name
         self.value = value
@@ -14,15 +18,18 @@ public struct NamedValue: Equatable, Sendable {
 
 /// The state and the metrics of a node at one moment.
 public struct NodeOverview: Equatable, Sendable, WireCodable {
-    /// Another node, as this one sees it.
+    /// Another node, as seen by the reporting node.
     public struct Peer: Equatable, Sendable {
+        /// The peer's name.
         public var name: NodeName
+        /// The peer's address. Port 0 means that a node of another fleet now uses the address.
         public var address: NodeAddress
-        /// Whether the failure detector sees it as up.
+        /// Whether the reporting node's failure detector considers the peer up.
         public var isUp: Bool
-        /// Its metrics.
+        /// The reporting node's metrics about the peer.
         public var values: [NamedValue]
 
+        /// Creates an overview of a peer.
         public init(name: NodeName, address: NodeAddress, isUp: Bool, values: [NamedValue]) {
             self.name = name
             self.address = address
@@ -31,28 +38,44 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         }
     }
 
-    /// One server of the node.
+    /// The state and metrics of one member on the reporting node.
     public struct Server: Equatable, Sendable {
+        /// The member's full name, written `name@node`.
         public var id: ServerID
-        /// The identity of its storage.
+        /// The member's unique ID.
         public var uid: ServerUID
+        /// The name of the member's cluster.
         public var cluster: ClusterName
-        /// The name of its state machine, as registered at the nodes.
+        /// The name under which the cluster's state machine is registered on the nodes.
         public var machine: String
-        /// `follower`, `preCandidate`, `candidate` or `leader`; `nonVoter` or `promotable` for a follower without a
-        /// vote (the latter until it has caught up); `removed` for one that is not a member any more; `halted` if its
-        /// state machine has failed; `stopped`; `lost` if its files are damaged.
+        /// The member's Raft role, or the reason why the member is not working.
+        ///
+        /// | value | meaning |
+        /// | --- | --- |
+        /// | `follower`, `preCandidate`, `candidate`, `leader` | The member has this Raft role. |
+        /// | `nonVoter` | The member is a follower without a vote. |
+        /// | `promotable` | The member is a follower that becomes a voter once it has caught up. |
+        /// | `removed` | The member was removed from its cluster. |
+        /// | `halted` | The member's state machine has failed, and applies no commands. |
+        /// | `stopped` | The member was stopped. |
+        /// | `lost` | The member's files are corrupted, or a recovery from quorum loss excluded the member. |
         public var state: String
-        /// The leader, if the server knows one.
+        /// The cluster's leader, or `nil` if the member knows no leader.
         public var leader: ServerID?
-        /// Why the server is halted; empty otherwise.
+        /// A human-readable explanation of a problem, or an empty string.
+        ///
+        /// The note says why the member is halted or in the `lost` state, or reports a divergence between members. On a
+        /// leader, a note that begins with `short:` says why the cluster is under-replicated, and a note that begins
+        /// with `blocked:` says what prevents healing.
         public var note: String
-        /// Its metrics.
+        /// The member's metrics, such as `term` and `commit_index`.
         public var values: [NamedValue]
-        /// The server that it voted for in its current term, which may be itself. `nil` if it did not vote, and from a
-        /// node of an older release.
+        /// The member for which this member voted in its current term, possibly itself.
+        ///
+        /// The value is `nil` if the member has not voted, or if the node runs release 0.1.
         public var vote: ServerID?
 
+        /// Creates an overview of a member.
         public init(
             id: ServerID, uid: ServerUID, cluster: ClusterName, machine: String, state: String, leader: ServerID?,
             note: String, values: [NamedValue], vote: ServerID? = nil
@@ -69,25 +92,30 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         }
     }
 
+    /// The ID, name, incarnation and address of the reporting node.
     public var node: Hello.Node
-    /// The metrics of the node as a whole, its write-ahead log included.
+    /// The node-wide metrics, including the metrics of the write-ahead log.
     public var values: [NamedValue]
+    /// The other nodes that the reporting node knows.
     public var peers: [Peer]
-    /// The servers of the node, in order of their names.
+    /// The members that the node hosts, sorted by name.
     public var servers: [Server]
-    /// Distributions of durations.
+    /// The node's histograms of durations.
     public var histograms: [NamedHistogram]
-    /// Whether more servers follow.
+    /// Whether more members follow on another page.
     public var more: Bool
-    /// The node's data directory; empty from a node of an older release.
+    /// The path of the node's data directory, or an empty string if the node runs release 0.1.
     public var dataDirectory: String
-    /// The zone that the node is in, such as a rack or a data centre; empty if it has none. Sent together with `release`.
+    /// The node's zone, such as a rack or a data centre.
+    ///
+    /// The string is empty if the node has no zone. A node reports its zone only together with its release.
     public var zone: String
-    /// The release that the node runs; `nil` from a node of an older one.
+    /// The Flotilla release that the node runs, or `nil` if the node runs release 0.1.
     public var release: Release?
-    /// Its free memory and disk space, from release 0.5 on.
+    /// The node's free memory and disk space. Nodes report these values since release 0.5.
     package var room = Room()
 
+    /// Creates an overview of a node.
     public init(
         node: Hello.Node, values: [NamedValue], peers: [Peer], servers: [Server], histograms: [NamedHistogram] = [],
         more: Bool = false, dataDirectory: String = "", zone: String = "",

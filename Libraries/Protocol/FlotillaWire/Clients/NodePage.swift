@@ -1,22 +1,27 @@
 import NIOCore
 
-/// A page of the nodes that a node knows, itself included, in order of their names.
+/// A page of the nodes that a node knows, including the node itself.
 public struct NodePage: Equatable, Sendable, WireCodable {
+    /// The name and address of a node.
     public struct Node: Equatable, Hashable, Sendable {
+        /// The node's name.
         public var name: NodeName
-        /// The address that the node advertises.
+        /// The address that the node advertises to clients and other nodes.
         public var address: NodeAddress
 
+        /// Creates a description of a node.
         public init(name: NodeName, address: NodeAddress) {
             self.name = name
             self.address = address
         }
     }
 
+    /// The nodes on this page, sorted by name.
     public var nodes: [Node]
-    /// Whether more nodes follow.
+    /// Whether more nodes follow on another page.
     public var more: Bool
 
+    /// Creates a page of nodes.
     public init(nodes: [Node], more: Bool) {
         self.nodes = nodes
         self.more = more

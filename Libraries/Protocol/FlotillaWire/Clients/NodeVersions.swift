@@ -1,17 +1,20 @@
 import NIOCore
 
-/// Which versions of state machines a node can run, and which are approved.
+/// The state machine versions that a node supports, and the versions that are approved.
 @_documentation(visibility: internal)
 public struct NodeVersions: Equatable, Sendable {
+    /// The supported and approved versions of one state machine.
     public struct Machine: Equatable, Sendable {
-        /// The name of the state machine, as registered at the nodes.
+        /// The name under which the state machine is registered on the nodes.
         public var name: String
-        /// The lowest and the highest version that the node can run.
+        /// The lowest version that the node can run.
         public var lowest: MachineVersion
+        /// The highest version that the node can run.
         public var highest: MachineVersion
         /// The highest version that clusters may run.
         public var approved: MachineVersion
 
+        /// Creates a description of a state machine's versions.
         public init(name: String, lowest: MachineVersion, highest: MachineVersion, approved: MachineVersion) {
             self.name = name
             self.lowest = lowest
@@ -25,10 +28,10 @@ public struct NodeVersions: Equatable, Sendable {
     /// Whether leaders on this node upgrade a cluster only to versions that an operator has approved (`machine-upgrade:
     /// manual`).
     public var isManual: Bool
-    /// The state machines, in order of their names.
+    /// The state machines, sorted by name.
     public var machines: [Machine]
 
-    /// Versions of these parts.
+    /// Creates a description of a node's versions.
     public init(release: Release, isManual: Bool, machines: [Machine]) {
         self.release = release
         self.isManual = isManual

@@ -1,51 +1,55 @@
 import NIOCore
 
-/// How fresh the answer to a query must be.
+/// The consistency level of a query, which determines whether the answer can be stale.
 public enum QueryConsistency: UInt8, Sendable, CaseIterable {
-    /// Linearizable: the answer reflects every command that was acknowledged before the query was sent.
+    /// The answer is linearizable: it reflects every command that was acknowledged before the query was sent.
     case consistent = 0
-    /// From the state of a server that takes itself for the leader. Stale if another leader was elected and this one
-    /// does not know yet.
+    /// A member that believes it is the leader answers from its current state.
+    ///
+    /// The answer can be stale if the member has not yet learned that another leader was elected.
     case leader = 1
-    /// From the state of any member. It may be stale by any amount.
+    /// Any member answers from its current state, with no limit on staleness.
     case local = 2
 }
 
-/// A log entry that a server must have applied.
+/// Identifies a log entry that a member must apply before it responds to a query or another request.
 public struct AppliedEntry: Equatable, Sendable {
+    /// The entry's position in the Raft log.
     public var index: LogIndex
-    /// Its term; zero if any will do.
+    /// The entry's term, or zero to accept an entry of any term.
     public var term: Term
 
-    /// An entry at a place.
+    /// Creates a reference to the entry at `index`. By default, an entry of any term matches.
     public init(index: LogIndex, term: Term = .zero) {
         self.index = index
         self.term = term
     }
 }
 
-/// The body of a `queries` frame: UID of the server, consistency, number of queries. Then for each query: 8 bytes
-/// correlation, 4 bytes length and the query of the state machine.
+/// The body of a `queries` frame.
 ///
-/// If the highest bit of the length is set, 8 bytes index and 8 bytes term stand before the query: the server must
-/// apply that entry first.
+/// The header contains the member ID, the consistency level and the number of queries. Each query then has an 8-byte
+/// correlation ID, a 4-byte length, and the state machine's query.
+///
+/// If the highest bit of the length is set, an 8-byte index and an 8-byte term precede the query. The member must apply
+/// that entry before answering.
 @_documentation(visibility: internal)
 public enum QueryBatch {
-    /// The length of the head: UID, consistency, reserved bytes, count.
+    /// The length of the header: UID, consistency, reserved bytes, count.
     public static let headByteCount = 24
-    /// The bit in the length of a query that waits for an entry.
+    /// The bit that is set in a query's length field if the query waits for a log entry.
     @usableFromInline static let waitFlag: UInt32 = 1 << 31
 
-    /// Appends the head. `setCount` fills in the number of queries afterwards.
+    /// Appends the header. `setCount` fills in the number of queries afterwards.
     public static func begin(target: ServerUID, consistency: QueryConsistency, into buffer: inout ByteBuffer) {
         buffer.writeIdentifier(target)
         buffer.writeLittle(UInt32(consistency.rawValue))
         buffer.writeLittle(UInt32(0))
     }
 
-    /// Appends one query, whose bytes `write` appends.
+    /// Appends one query, calling `write` to append the encoded query.
     ///
-    /// - Parameter entry: an entry that the server must have applied before it answers.
+    /// - Parameter entry: an entry that the member must have applied before it answers.
     @inlinable
     public static func append(
         correlation: UInt64, after entry: AppliedEntry? = nil, into buffer: inout ByteBuffer,
@@ -67,12 +71,12 @@ public enum QueryBatch {
         }
     }
 
-    /// Fills in the number of queries of the batch whose head is at `start`.
+    /// Fills in the number of queries of the batch whose header is at `start`.
     public static func setCount(_ count: Int, from start: Int, in buffer: inout ByteBuffer) {
         buffer.setInteger(UInt32(count), at: start + 20, endianness: .little)
     }
 
-    /// Reads the head and calls `item` for each query in order.
+    /// Reads the header and calls `item` for each query in order.
     public static func decode(
         _ body: ByteBuffer,
         _ item: (_ correlation: UInt64, _ query: ByteBuffer, _ after: AppliedEntry?) -> Void
@@ -110,7 +114,7 @@ public enum QueryBatch {
         private var reader: WireReader
         private var left: UInt32
 
-        /// - Parameter body: `decode` has read it without an error.
+        /// Creates a cursor for a frame body that `decode` has already read without an error.
         package init(verified body: ByteBuffer) {
             var items = body
             items.moveReaderIndex(forwardBy: headByteCount - 4)
@@ -127,7 +131,7 @@ public enum QueryBatch {
             return (try? readQuery(from: &reader)).map { ($0.correlation, $0.query) }
         }
 
-        /// Skips all remaining queries, and returns their correlations.
+        /// Skips all remaining queries, and returns their correlation IDs.
         package mutating func takeCorrelations() -> [UInt64] { (0..<left).compactMap { _ in next()?.correlation } }
     }
 }

@@ -1,18 +1,20 @@
 import NIOCore
 
-/// The body of a `results` or an `answers` frame: UID and term of the server that answers, and the number of results.
-/// Then for each result: 8 bytes correlation, 8 bytes index, 4 bytes length and the reply or answer of the state
-/// machine.
+/// The body of a `results` or `answers` frame.
 ///
-/// The index is that of the command. For a query it is that of the last command which the queried state includes.
+/// The header contains the ID and term of the responding member, and the number of results. Each result then has an
+/// 8-byte correlation ID, an 8-byte index, a 4-byte length, and the state machine's reply or answer.
+///
+/// For a command, the index is the command's log index. For a query, the index identifies the last command included in
+/// the state that was read.
 @_documentation(visibility: internal)
 public enum ResultBatch {
-    /// The length of the head: UID, term, count, reserved bytes.
+    /// The length of the header: UID, term, count, reserved bytes.
     public static let headByteCount = 32
     /// The length of the fields before each reply.
     public static let itemByteCount = 20
 
-    /// Appends the head. `setCount` fills in the number of results afterwards.
+    /// Appends the header. `setCount` fills in the number of results afterwards.
     public static func begin(server: ServerUID, term: Term, into buffer: inout ByteBuffer) {
         buffer.writeFields(limit: headByteCount) { fields in
             fields.write(server)
@@ -21,12 +23,12 @@ public enum ResultBatch {
         }
     }
 
-    /// Fills in the number of results of the batch whose head is at `start`.
+    /// Fills in the number of results of the batch whose header is at `start`.
     public static func setCount(_ count: Int, from start: Int, in buffer: inout ByteBuffer) {
         buffer.setInteger(UInt32(count), at: start + 24, endianness: .little)
     }
 
-    /// Reads the head and calls `item` for each result in order.
+    /// Reads the header and calls `item` for each result in order.
     public static func decode(
         _ body: ByteBuffer, _ item: (_ correlation: UInt64, _ index: LogIndex, _ reply: ByteBuffer) -> Void
     ) throws(WireError) -> (server: ServerUID, term: Term) {
@@ -37,7 +39,7 @@ public enum ResultBatch {
         return (server, term)
     }
 
-    /// Reads the head: the server that answers, its term, and how many results follow.
+    /// Reads the header: the member that answers, its term, and how many results follow.
     public static func head(of body: ByteBuffer) throws(WireError) -> (server: ServerUID, term: Term, count: Int) {
         var reader = WireReader(body)
         let server: ServerUID = try reader.identifier()
@@ -47,7 +49,7 @@ public enum ResultBatch {
         return (server, term, Int(count))
     }
 
-    /// Goes through the results after the head without making a slice for each.
+    /// Iterates over the results that follow the header, without creating a slice for each result.
     ///
     /// - Parameters:
     ///   - count: the number of results, as read by `head(of:)`.
@@ -78,11 +80,10 @@ public enum ResultBatch {
         if let failure { throw failure }
     }
 
-    /// Why a result can't be read, if something is wrong with its length or index. `left` is the number of bytes left
-    /// in the frame.
+    /// Returns an error if a result's length or index is invalid. `left` is the number of unread bytes in the frame.
     @inlinable
     static func refusal(of length: Int, at index: UInt64, left: Int) -> WireError? {
-        // An answer can be a little longer than the longest command, since it repeats key and value.
+        // An answer can slightly exceed the maximum command size, because it repeats both the key and the value.
         if length > Limits.frameBytes {
             return WireError(.limit, "a result of \(length) bytes, the limit is \(Limits.frameBytes)")
         }
@@ -95,13 +96,13 @@ public enum ResultBatch {
 /// command with this error may have been applied.
 @_documentation(visibility: internal)
 public struct Rejections: Equatable, Sendable, WireCodable {
-    /// The server that was asked.
+    /// The member to which the commands or queries were addressed.
     public var server: ServerUID
     public var error: FlotillaError
-    /// The commands and queries that are rejected.
+    /// The correlation IDs of the rejected commands and queries.
     public var correlations: [UInt64]
 
-    /// Rejections of these parts.
+    /// Creates a rejection of the given commands or queries.
     public init(server: ServerUID, error: FlotillaError, correlations: [UInt64]) {
         self.server = server
         self.error = error

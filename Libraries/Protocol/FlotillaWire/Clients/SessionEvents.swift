@@ -1,17 +1,19 @@
 import NIOCore
 
-/// Marks that a state machine gives a message, so that the receiver can tell kinds of messages apart.
+/// Flags that a state machine attaches to a message, so that the receiving client can distinguish kinds of messages.
 public struct MessageMark: OptionSet, Sendable, Hashable {
+    /// The flags as a bit mask.
     public let rawValue: UInt8
+    /// Creates a set of flags from a bit mask.
     public init(rawValue: UInt8) { self.rawValue = rawValue }
-    /// An event that the receiver is informed about.
+    /// The message informs the receiver of an event.
     public static let event = MessageMark(rawValue: 1)
-    /// Something that the receiver is asked to do.
+    /// The message asks the receiver to perform an action.
     public static let cast = MessageMark(rawValue: 2)
 }
 
-/// The body of a `sessionEvents` frame: what a server sends to a client session unasked. A server sends each event at
-/// most once.
+/// The body of a `sessionEvents` frame, in which a member pushes events to a client session. Each member sends an event
+/// at most once.
 @_documentation(visibility: internal)
 public struct SessionEvents: Equatable, Sendable, WireCodable {
     public enum Event: Equatable, Sendable {
@@ -19,18 +21,18 @@ public struct SessionEvents: Equatable, Sendable, WireCodable {
         case message(ByteBuffer, MessageMark)
         /// A command that the state machine had appended for this session was applied at `index`, with this reply.
         case applied(correlation: UInt64, index: LogIndex, reply: ByteBuffer)
-        /// The server is not the leader any more. The client must find the next leader and send it `keepSessions`.
+        /// The member is not the leader any more. The client must find the next leader and send it `keepSessions`.
         case deposed
     }
 
-    /// The server that sends them.
+    /// The member that sends the events.
     public var server: ServerUID
-    /// The session that they are for.
+    /// The session that receives the events.
     public var session: SessionID
     /// The events, in order.
     public var events: [Event]
 
-    /// Events of these parts.
+    /// Creates a batch of events for a session.
     public init(server: ServerUID, session: SessionID, events: [Event]) {
         self.server = server
         self.session = session

@@ -3,9 +3,9 @@ import NIOCore
 /// A new client session.
 @_documentation(visibility: internal)
 public struct SessionOpened: Equatable, Sendable, WireCodable {
-    /// Its number in the cluster.
+    /// The session's ID within its cluster.
     public var id: UInt64
-    /// The session expires when its client has been silent for so long.
+    /// The granted lease. The session expires if the client does not renew the lease within this time.
     public var leaseMilliseconds: UInt32
 
     public init(id: UInt64, leaseMilliseconds: UInt32) {

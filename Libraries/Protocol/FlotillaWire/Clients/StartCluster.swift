@@ -3,30 +3,33 @@ import NIOCore
 extension ClientRequest {
     /// A request to start a cluster.
     public struct StartCluster: Equatable, Sendable {
-        /// What must be known about the name before the cluster elects its first leader.
+        /// How strictly the name is checked for uniqueness before the cluster elects its first leader.
         public enum Mode: UInt8, Sendable, CaseIterable {
-            /// The fleet has chosen the nodes. No node that answers may hold the name, and the catalogue must grant it.
+            /// The fleet chose the nodes. No reachable node may hold the name, and the catalogue must grant the name.
             case chosen = 0
-            /// The caller has named the nodes. No node that answers may hold the name, nor the catalogue if it answers.
+            /// The caller chose the nodes. No reachable node may hold the name. If the catalogue is reachable, the
+            /// catalogue must not contain the name either.
             case named = 1
-            /// The cluster belongs to one node, and other nodes may have their own of the same name.
+            /// The cluster belongs to one node. Other nodes may have their own clusters with the same name.
             case `private` = 2
         }
 
-        /// The identity of the new cluster, drawn by the client. Sending the same request again changes nothing.
+        /// The ID that the client generated for the new cluster. The ID makes the request idempotent.
         public var cluster: ClusterID
+        /// The name of the new cluster.
         public var name: ClusterName
-        /// The name of the state machine, as registered at the nodes.
+        /// The name under which the state machine is registered on the nodes.
         public var machine: String
         /// The encoded configuration of the state machine.
         public var machineConfiguration: ByteBuffer
-        /// The nodes that get a member.
+        /// The nodes that will each host a member.
         public var nodes: [NodeName]
-        /// How long it may take until a majority of the members runs and one of them leads.
+        /// The time allowed for a majority of the members to start and elect a leader.
         public var timeoutMilliseconds: UInt32
-        /// `nil` from a client of an earlier release. That counts as `private` for one member, and else as `named`.
+        /// How strictly the name is checked. Older clients send no mode, which means `private` for a single member and
+        /// `named` otherwise.
         public var mode: Mode?
-        /// What a cluster on chosen nodes is to grow to, if the fleet has too few nodes so far.
+        /// In `chosen` mode, the size to which the cluster should grow if the fleet does not have enough nodes yet.
         package var intent: Intent?
 
         public init(
@@ -76,15 +79,18 @@ extension ClientRequest.StartCluster: WireCodable {
 /// The result of a request to start a cluster.
 @_documentation(visibility: internal)
 public struct ClusterStarted: Equatable, Sendable, WireCodable {
+    /// The cluster's unique ID.
     public var cluster: ClusterID
+    /// The cluster's leader.
     public var leader: ServerID
     /// The members that are running.
     public var started: [ServerID]
-    /// The members that could not be started. The others start them once their nodes are up.
+    /// The members that could not be started. The running members start these members when their nodes come up.
     public var notStarted: [ServerID]
-    /// The nodes that did not say whether they have another cluster of this name.
+    /// The nodes that did not respond when asked whether they host another cluster with the same name.
     public var silent: [NodeName] = []
 
+    /// Creates the result of starting a cluster, with an empty list of unresponsive nodes.
     public init(cluster: ClusterID, leader: ServerID, started: [ServerID], notStarted: [ServerID]) {
         self.cluster = cluster
         self.leader = leader

@@ -1,31 +1,33 @@
 import NIOCore
 
 extension ClientRequest {
-    /// A request to start one server of a cluster. The same list of members must be sent to the node of each member.
+    /// A request to start one member of a cluster. The same list of members must be sent to the node of each member.
     public struct StartServer: Equatable, Sendable, WireCodable {
         /// A member that the cluster starts with.
         public struct Member: Equatable, Sendable {
-            /// The node that gets it.
+            /// The node that will host the member.
             public var node: NodeName
-            /// The identity of its storage, which must be new.
+            /// The member's ID, which must not have been used before.
             public var uid: ServerUID
 
-            /// A member on a node.
+            /// Creates a description of an initial member.
             public init(node: NodeName, uid: ServerUID) {
                 self.node = node
                 self.uid = uid
             }
         }
 
+        /// The cluster's unique ID.
         public var cluster: ClusterID
+        /// The cluster's name.
         public var name: ClusterName
-        /// The name of the state machine, as registered at the nodes.
+        /// The name under which the state machine is registered on the nodes.
         public var machine: String
         /// The encoded configuration of the state machine.
         public var machineConfiguration: ByteBuffer
-        /// All members that the cluster starts with, this one included.
+        /// All initial members of the cluster, including the member on the receiving node.
         public var members: [Member]
-        /// How long the server's record may take to become durable.
+        /// The time allowed for the member's creation to become durable.
         public var timeoutMilliseconds: UInt32
 
         public init(

@@ -1,14 +1,16 @@
 import NIOCore
 
-/// The highest version of each state machine that a node could run at its last start. It must fit into a row of the roster,
-/// so it has hashes for names, and leaves out machines that have only version 0.
+/// The highest version of each state machine that a node supported at its last start.
+///
+/// The list must fit into a roster row, so it stores hashes instead of names, and omits state machines that have only
+/// version 0.
 package struct AnnouncedVersions: Equatable, Sendable, WireCodable {
     private struct Entry: Equatable {
         var key: UInt32
         var highest: MachineVersion
     }
 
-    /// How many machines it holds.
+    /// The maximum number of state machines in the list. Further state machines are omitted.
     package static let limit = 128
 
     private var entries: [Entry]

@@ -1,10 +1,11 @@
 import NIOCore
 
-/// Says that a cluster has a name.
+/// A record in the catalogue that assigns a name to a cluster.
 package struct Registration: Hashable, Sendable, WireCodable {
     package var name: ClusterName
     package var cluster: ClusterID
-    /// The node that may withdraw it by giving the start up; `nil` for a cluster that is past its start.
+    /// The node that may withdraw the registration by abandoning the cluster's creation, or `nil` once the cluster is
+    /// established.
     package var claimant: NodeID?
 
     package init(name: ClusterName, cluster: ClusterID, claimant: NodeID? = nil) {
@@ -28,19 +29,20 @@ package struct Registration: Hashable, Sendable, WireCodable {
 /// Changes that one node makes to the catalogue of names. This is the catalogue's command.
 package struct CatalogueBatch: Equatable, Sendable, WireCodable {
     package enum Change: Equatable, Sendable {
-        /// Registers a cluster unless another one has its name.
+        /// Registers a cluster unless another cluster has the name.
         case claim(Registration)
-        /// Registers a cluster beside any others of its name.
+        /// Registers a cluster, and keeps any other clusters with the same name.
         case add(Registration)
-        /// Registers a restored cluster in place of the others, unless it is registered already.
+        /// Registers a restored cluster, and removes other clusters with the same name. Does not replace any cluster if
+        /// the restored cluster is already registered.
         case replace(Registration)
-        /// Takes back the claim of the batch's node.
+        /// Withdraws a claim that was made by the node that sent the batch.
         case withdraw(ClusterID)
         /// Removes a deleted cluster.
         case release(ClusterID)
     }
 
-    /// Orders the batches of a node. The catalogue ignores one that a later one has overtaken.
+    /// Orders the batches of one node. The catalogue ignores a batch that arrives after a batch with a later stamp.
     package struct Stamp: Comparable, Sendable, WireCodable {
         package var incarnation: UInt64
         package var number: UInt64
@@ -88,7 +90,7 @@ package struct CatalogueBatch: Equatable, Sendable, WireCodable {
 }
 
 extension CatalogueBatch.Change: WireCodable {
-    /// What the change may add to the catalogue.
+    /// The registration that the change may add to the catalogue.
     package var registration: Registration? {
         switch self {
         case .claim(let row), .add(let row), .replace(let row): row

@@ -1,6 +1,6 @@
 import NIOCore
 
-/// The identity of a fleet. Fleets that have met keep both identities as aliases.
+/// The ID of a fleet. When two fleets merge, both IDs refer to the merged fleet.
 package struct FleetID: UniqueIdentifier {
     package let high: UInt64
     package let low: UInt64
@@ -11,7 +11,8 @@ package struct FleetID: UniqueIdentifier {
     }
 }
 
-/// Identifies a census, and the catalogue that it starts. A higher ballot replaces a lower one.
+/// Identifies a census, which collects the cluster names from all nodes, and the catalogue that the census creates. A
+/// higher ballot supersedes a lower ballot.
 package struct Ballot: Hashable, Comparable, Sendable, WireCodable {
     package var number: UInt64
     package var catalogue: ClusterID
@@ -38,16 +39,19 @@ package struct Ballot: Hashable, Comparable, Sendable, WireCodable {
     }
 }
 
-/// What a node records about its fleet in its row of the roster. No value ever goes back, so copies merge in any order.
+/// The information about the fleet that a node records in its roster row. Each value changes in only one direction, so
+/// copies can be merged in any order.
 package struct FleetFacts: Equatable, Sendable, WireCodable {
     /// The fleet that the node has founded or adopted.
     package var fleet: FleetID?
-    /// Orders the disks that have had the node's name. It is 0 until this one has been the only disk that counts.
+    /// Orders the data directories that have had the node's name. The generation is 0 until no other directory with the
+    /// name may host members.
     package var generation: UInt64 = 0
     /// The last census that the node has taken part in.
     package var promised = Ballot.zero
-    /// The last census that the node has finished as its coordinator, and how many identities the fleet had then.
+    /// The last census that the node completed as the coordinator.
     package var finished = Ballot.zero
+    /// The number of fleet IDs that the fleet had at the census `finished`.
     package var fleetsCovered: UInt32 = 0
 
     package init() {}
@@ -79,21 +83,25 @@ package struct FleetFacts: Equatable, Sendable, WireCodable {
 }
 
 extension Roster {
-    /// The identities of the fleet; none before its first census.
+    /// The IDs of the fleet. The set is empty before the fleet's first census.
     package var fleets: Set<FleetID> { Set(nodes.compactMap(\.facts.fleet)) }
 
-    /// The disk that counts for a node's name. Any other disk of that name is only a candidate.
+    /// Returns the data directory that currently represents a node name. Other directories with the name are called
+    /// candidates.
     package func currentDisk(of name: NodeName) -> Node? { Self.currentDisk(among: nodes.filter { $0.name == name }) }
 
-    /// The disks that are not current. A fleet that is not founded has no generations of disks, and so no candidates.
+    /// The data directories that are not current. A fleet without a fleet ID does not assign generations to
+    /// directories, and so has no candidates.
     package var candidates: Set<NodeID> {
         guard !fleets.isEmpty else { return [] }
         let current = Dictionary(grouping: nodes, by: \.name).values.compactMap { Self.currentDisk(among: $0)?.id }
         return Set(nodes.map(\.id)).subtracting(current)
     }
 
-    /// The disks that a request about a name means: the current disk. In a fleet that is not founded, the request means the
-    /// disk that is connected, or otherwise all disks that have not been written off.
+    /// Returns the data directories to which a request with a node name refers, normally only the current directory.
+    ///
+    /// In a fleet without a fleet ID, the request refers to the connected directory or, if none is connected, to all
+    /// directories with the name. Directories that are marked as replaced or forgotten are always excluded.
     package func disks(named name: NodeName, connected: NodeID?) -> [Node] {
         guard fleets.isEmpty else { return currentDisk(of: name).map { [$0] } ?? [] }
         return nodes.filter { $0.name == name && $0.mark <= .empty && $0.id == connected ?? $0.id }

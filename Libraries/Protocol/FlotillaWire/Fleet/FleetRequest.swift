@@ -1,29 +1,34 @@
 import NIOCore
 
-/// A request about names and nodes of the whole fleet. Nodes before release 0.3 answer each with `unsupported`.
+/// A request about the cluster names and nodes of the whole fleet. Nodes before release 0.3 respond with `unsupported`.
 @_documentation(visibility: internal)
 public enum FleetRequest: Equatable, Sendable {
-    /// Has the node ask all nodes who holds a name. Answered by `search` at the first server of an established cluster.
-    /// If there is none, the answer proposes `size` nodes for a new cluster.
+    /// Asks the node to search all nodes for a cluster name. The response is `search`, which is sent as soon as a
+    /// member of an established cluster is found. If no member is found, the response proposes `size` nodes for a new
+    /// cluster.
     case findCluster(ClusterName, size: UInt8)
-    /// Lists the servers of this node, running or not: a page in order of their clusters' names, after a name. Answered by
-    /// `servers`.
+    /// Lists one page of the node's members, whether or not they are running. The page is sorted by cluster name and
+    /// starts after the given name. The response is `servers`.
     case listServers(after: ClusterName?)
-    /// Lists the servers that this node has under a name, and asks whether it knows that the cluster with an identity
-    /// was deleted. Answered by `servers`.
+    /// Lists the node's members for one cluster name, and asks whether the node knows that the cluster with the given
+    /// ID was deleted. The response is `servers`.
     case inspectCluster(ClusterName, ClusterID?)
-    /// Asks for the node's copy of the roster. Answered by `roster`.
+    /// Asks for the node's copy of the roster. The response is `roster`.
     case readRoster
-    /// Sets the mark of a node to `active`, `leaving` or `empty`. Answered by `roster` once that is durable here.
+    /// Sets a node's mark to `active`, `leaving` or `empty`. The response is `roster` once the mark is durable on the
+    /// receiver.
     ///
-    /// With a `count` of 0 the mark replaces the one that this node knows. Otherwise it is merged as if another node had
-    /// sent it. Only a leaving node without servers can be marked empty, and only at that node.
+    /// If `count` is 0, the mark overwrites the mark in the receiver's roster. Otherwise the mark is merged as if a
+    /// peer had sent it. Only a leaving node without members can be marked as empty, and the request must be sent to
+    /// that node.
     case markNode(NodeID, NodeMark, count: UInt64)
-    /// Has the node tell the others that it wants no leaders for now, or that it takes them again. Answered by `done`.
+    /// Asks the node to announce that it should temporarily host no leaders (`true`), or that it accepts leaders again
+    /// (`false`). The response is `done`.
     case drainNode(Bool)
-    /// As `ClientRequest.controlServer`, for the server with this identity only. To delete one that is gone is no error.
+    /// Works like `ClientRequest.controlServer`, but acts only on the member with the given ID. Deleting a member that
+    /// no longer exists succeeds.
     case controlServer(ClusterName, ServerUID, ServerControl, timeoutMilliseconds: UInt32)
-    /// Has all nodes take on a format level. Answered by `roster` once this one has it.
+    /// Approves a format level for all nodes. The response is `roster` once the receiver has adopted the level.
     case approveFormatLevel(FormatLevel)
 
     public var frameType: FrameType {
@@ -65,7 +70,7 @@ public enum FleetRequest: Equatable, Sendable {
         }
     }
 
-    /// Reads the body of a frame; `nil` if its type is not one of these.
+    /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
     public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> FleetRequest? {
         var reader = WireReader(body)
         switch type {

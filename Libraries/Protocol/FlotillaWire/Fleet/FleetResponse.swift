@@ -1,6 +1,6 @@
 import NIOCore
 
-/// The answer of a node to a `FleetRequest`.
+/// A node's response to a `FleetRequest`.
 @_documentation(visibility: internal)
 public enum FleetResponse: Equatable, Sendable {
     case search(ClusterSearch)
@@ -23,7 +23,7 @@ public enum FleetResponse: Equatable, Sendable {
         }
     }
 
-    /// Reads the body of a frame; `nil` if its type is not one of these.
+    /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
     public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> FleetResponse? {
         var reader = WireReader(body)
         switch type {
@@ -35,24 +35,25 @@ public enum FleetResponse: Equatable, Sendable {
     }
 }
 
-/// What a node has found out about the name of a cluster.
+/// The result of searching the fleet for a cluster name.
 @_documentation(visibility: internal)
 public struct ClusterSearch: Equatable, Sendable, WireCodable {
-    /// A server that holds the name; `nil` if no node that has answered has one.
+    /// A member of a cluster with the name, or `nil` if none of the responding nodes hosts such a member.
     public var holder: ServerSummary?
-    /// The nodes for a new cluster. Fewer than were asked for if the fleet has no more that are active.
+    /// The nodes proposed for a new cluster. The list is shorter than requested if the fleet has too few active nodes.
     public var proposal: [NodeName]
-    /// How many of the proposed nodes are up. They come first.
+    /// The number of proposed nodes that are up and have free capacity. These nodes come first in `proposal`.
     public var upCount: Int
-    /// Whether nodes are up that can't be asked, because they have an earlier release.
+    /// Whether the search skipped running nodes because their release does not support the search.
     public var hasOlderNodes: Bool
-    /// Why no cluster may be started on the proposed nodes now; empty if one may.
+    /// The reason why a cluster cannot currently be created on the proposed nodes, or an empty string.
     public var obstacle: String
-    /// Whether the catalogue has the name although no node that has answered holds it.
+    /// Whether the name is registered in the catalogue although none of the responding nodes holds the name.
     package var isRegistered = false
-    /// Whether the node has neither peers nor servers. It may be new, or have lost its disk and with it its fleet.
+    /// Whether the node has neither peers nor members. Such a node may be new, or may have lost its data directory and
+    /// therefore all knowledge of its fleet.
     package var isFromBlankNode = false
-    /// The identities of the node's fleet.
+    /// The IDs of the node's fleet.
     package var fleets: [FleetID] = []
 
     public init(
@@ -93,16 +94,17 @@ public struct ClusterSearch: Equatable, Sendable, WireCodable {
     }
 }
 
-/// Servers of a node.
+/// A page of the members that a node hosts.
 @_documentation(visibility: internal)
 public struct ServerPage: Equatable, Sendable, WireCodable {
-    /// In order of their clusters' names. A page has all servers of a name or none.
+    /// The members, sorted by cluster name. Members with the same cluster name are never split across pages.
     public var servers: [ServerSummary]
-    /// Whether more servers follow.
+    /// Whether more members follow on another page.
     public var more: Bool
-    /// Whether the node remembers the entry that has ended the cluster which the request names.
+    /// Whether the node remembers the log entry that deleted the cluster whose ID is in the request.
     public var isDeleted: Bool
-    /// Whether the node runs on a candidate disk, and so lacks the servers of its name. Only `inspectCluster` reports this.
+    /// Whether the node runs on a candidate data directory, and so lacks the members of the current directory with the
+    /// same node name. Only `inspectCluster` reports this flag.
     package var isFromCandidate = false
 
     public init(servers: [ServerSummary], more: Bool = false, isDeleted: Bool = false) {

@@ -19,7 +19,7 @@ package struct MemberSize: Equatable, Sendable, WireCodable {
         MemberSize(memoryBytes: left.memoryBytes + right.memoryBytes, diskBytes: left.diskBytes + right.diskBytes)
     }
 
-    /// Neither part of the difference is less than zero.
+    /// Subtracts memory and disk space separately, and clamps each result at zero.
     package static func - (left: MemberSize, right: MemberSize) -> MemberSize {
         MemberSize(memoryBytes: left.memoryBytes - right.memoryBytes, diskBytes: left.diskBytes - right.diskBytes)
     }

@@ -1,21 +1,23 @@
 /// Chooses nodes for the members of clusters.
 ///
-/// Nodes that are up come first, then zones in which the cluster has the fewest members, then nodes that need no reserve,
-/// then the nodes with the fewest members. Where members are not counted, a hash of the cluster's name decides instead. So
-/// all who place one cluster at the same time choose the same nodes, and different clusters are spread over the fleet.
+/// In order of priority, the placement prefers nodes that are up, zones in which the cluster has the fewest members,
+/// nodes that would not use their reserve, and nodes with the fewest members. Without member counts, a hash of the
+/// cluster name and the node name replaces the last criterion. Concurrent callers therefore choose the same nodes for
+/// the same cluster, while different clusters are spread across the fleet.
 package struct Placement: Sendable {
-    /// The nodes that may get members, in order of their names.
+    /// The nodes that may receive members, sorted by name.
     package let nodes: [NodeName]
-    /// How many members each node has, with those that were placed there; `nil` if they are not counted.
+    /// The number of members on each node, including members that `place` has assigned, or `nil` if members are not
+    /// counted.
     package private(set) var counts: [NodeName: Int]?
     private let down: Set<NodeName>
     private let tight: Set<NodeName>
     private let zones: [NodeName: String]
 
     /// - Parameters:
-    ///   - down: those of the nodes that are not up.
-    ///   - tight: those that would use their reserve of memory or disk space.
-    ///   - zones: the zones of these nodes and of others that have members.
+    ///   - down: the nodes that are down.
+    ///   - tight: the nodes that would have to use their reserve of memory or disk space.
+    ///   - zones: the zones of `nodes`, and of any other nodes that host members.
     package init(
         on nodes: [NodeName], down: Set<NodeName> = [], tight: Set<NodeName> = [], zones: [NodeName: String],
         counts: [NodeName: Int]? = nil
@@ -27,22 +29,22 @@ package struct Placement: Sendable {
         self.counts = counts
     }
 
-    /// The same placement, in which some nodes get no members.
+    /// Returns a copy of the placement that excludes the given nodes.
     package func without(_ others: [NodeName]) -> Placement {
         Placement(on: nodes.filter { !others.contains($0) }, down: down, tight: tight, zones: zones, counts: counts)
     }
 
-    /// How many of these nodes are in the zone of another one.
+    /// Returns how many of `others` are in the same zone as `node`, not counting `node` itself.
     package func neighbours(of node: NodeName, among others: [NodeName]) -> Int {
         others.count { $0 != node && zones[$0] ?? "" == zones[node] ?? "" }
     }
 
-    /// How many fewer of the other members share a member's zone after its move.
+    /// Returns by how much a move reduces the number of other members that share the moved member's zone.
     package func gain(from: NodeName, to: NodeName, among others: [NodeName]) -> Int {
         neighbours(of: from, among: others) - neighbours(of: to, among: others)
     }
 
-    /// Chooses the nodes of a new cluster; all if there are fewer than `size`.
+    /// Chooses `size` nodes for a new cluster, or all nodes if fewer are available.
     package mutating func place(_ cluster: ClusterName, size: Int) -> [NodeName] {
         var chosen: [NodeName] = []
         while chosen.count < size, let next = place(cluster, besides: chosen) { chosen.append(next) }
@@ -52,10 +54,10 @@ package struct Placement: Sendable {
     /// Chooses a node for one more member of a cluster.
     ///
     /// - Parameters:
-    ///   - others: the nodes of its other members.
-    ///   - old: the node of a member that the new one replaces. Its zone is free.
-    ///   - apart: those of the others with which it should share no zone; all by default.
-    /// - Returns: `nil` if all nodes have a member.
+    ///   - others: the nodes of the cluster's other members.
+    ///   - old: the node of the member that is being replaced. That member does not count towards its zone.
+    ///   - apart: the nodes whose zones the new member should avoid. The default is all of `others`.
+    /// - Returns: `nil` if every node already hosts a member of the cluster.
     package mutating func place(
         _ cluster: ClusterName, besides others: [NodeName], insteadOf old: NodeName? = nil,
         apartFrom apart: [NodeName]? = nil
@@ -72,14 +74,15 @@ package struct Placement: Sendable {
         return best
     }
 
-    /// Orders the nodes for one cluster. The lowest is the first to get a member, and should lead.
+    /// Returns a node's rank for a cluster. The node with the lowest rank is the first to receive a member, and is the
+    /// preferred leader.
     package static func rank(of node: NodeName, for cluster: ClusterName) -> UInt64 { hash("\(cluster)@\(node)") }
 
-    /// A number that is the same in every process, and differs widely for texts that are alike.
+    /// Returns a hash that is the same in every process, and that differs widely for similar strings.
     static func hash(_ text: String) -> UInt64 {
         var hash: UInt64 = 0xcbf2_9ce4_8422_2325
         for byte in text.utf8 { hash = (hash ^ UInt64(byte)) &* 0x100_0000_01b3 }
-        // The last letters alone would hardly change the high bits.
+        // Without this mixing step, the last bytes would hardly affect the high bits.
         for _ in 0..<2 { hash = (hash ^ (hash >> 32)) &* 0x9e37_79b9_7f4a_7c15 }
         return hash ^ (hash >> 32)
     }

@@ -1,48 +1,64 @@
 import NIOCore
 
-/// What operators have said about a node. Of two marks with the same count, the later one in this list wins.
+/// The administrative state of a node in the fleet's ``Roster``.
+///
+/// When two copies of a roster disagree, ``forgotten`` always wins. Otherwise the mark with the higher change count
+/// wins, and the higher raw value breaks a tie.
 public enum NodeMark: UInt8, Sendable, CaseIterable, Comparable {
-    /// The node may get members.
+    /// The node may receive new members.
     case active = 0
-    /// The node is being decommissioned, and gets no new members.
+    /// The node is being decommissioned, and receives no new members.
     case leaving = 1
-    /// The node was decommissioned, and has shown that it has no server.
+    /// The node was decommissioned, and has confirmed that it hosts no members.
     case empty = 2
-    /// The node's disk is gone. Another node of the same name gets its members.
+    /// The node's data directory is permanently lost. Its members are recreated on a new node with the same name.
     case replaced = 3
-    /// The node never returns. This is final.
+    /// The node was permanently removed from the fleet. This mark cannot be changed.
     case forgotten = 4
 
-    /// Whether the node may have servers that count. Its silence then leaves questions about the fleet open.
+    /// Whether the node may host members that the fleet must take into account, which is true for active and leaving
+    /// nodes.
+    ///
+    /// While such a node is unreachable, a search of the fleet is incomplete.
     public var mayHaveServers: Bool { self <= .leaving }
 
     public static func < (left: NodeMark, right: NodeMark) -> Bool { left.rawValue < right.rawValue }
 }
 
-/// The table of a fleet's nodes, of which each node has a copy. Copies are merged in any order with the same result.
+/// The table of a fleet's nodes, with one row per data directory.
+///
+/// Every node stores a copy of the roster. Merging copies gives the same result in any order.
 public struct Roster: Equatable, Sendable {
-    /// One data directory, and the node that runs on it. The mark belongs to operators, all else to the node.
+    /// A row of the roster, which describes one data directory and the node that runs on the directory.
+    ///
+    /// Operators control the mark. The node itself reports all other fields.
     public struct Node: Equatable, Sendable {
+        /// The ID of the node's data directory.
         public var id: NodeID
+        /// The node's name.
         public var name: NodeName
-        /// The start of the node that `address`, `zone` and `offeredLevel` are from; 0 if it has never said them.
+        /// The node's start count at the time when the node reported its address, zone and offered level.
+        ///
+        /// The value is 0 if the node has never reported these fields.
         public var incarnation: Incarnation
+        /// The address that the node advertises to clients and other nodes.
         public var address: NodeAddress
-        /// Empty if the node has no zone; `nil` if it has not said.
+        /// The node's zone, an empty string if the node has no zone, or `nil` if the node has not reported its zone.
         public var zone: String?
-        /// Whether the node has ever had a server.
+        /// Whether the node has ever hosted a member.
         public var isUsed = false
-        /// The level that the node takes on once all other nodes offer it, too.
+        /// The format level that the node adopts once all other active and leaving nodes also offer that level.
         public var offeredLevel = FormatLevel.original
-        /// The level that its data directory is marked with.
+        /// The format level that is recorded in the node's data directory.
         public var level = FormatLevel.original
+        /// The node's administrative state.
         public var mark = NodeMark.active
-        /// How often the mark was changed.
+        /// The number of times that the mark has changed.
         public var markCount: UInt64 = 0
         package var facts = FleetFacts()
         package var versions = AnnouncedVersions()
 
-        /// An active node of which nothing else is known.
+        /// Creates a row for an active, unused node with the original format level and an unknown zone.
         public init(id: NodeID, name: NodeName, address: NodeAddress, incarnation: Incarnation = Incarnation(0)) {
             self.id = id
             self.name = name
@@ -50,14 +66,14 @@ public struct Roster: Equatable, Sendable {
             self.incarnation = incarnation
         }
 
-        /// Takes what is newer in another copy of the row.
+        /// Merges the newer fields of another copy of the same row into this row.
         package mutating func merge(_ other: Node) {
             if other.incarnation > incarnation || other.incarnation == incarnation && zone == nil && other.zone != nil {
                 (incarnation, address, zone) = (other.incarnation, other.address, other.zone)
                 offeredLevel = other.offeredLevel
                 versions = other.versions
             }
-            // Nodes of release 0.3 pass rows on without the versions.
+            // Nodes of release 0.3 forward rows without the versions.
             if other.incarnation == incarnation, versions.isEmpty { versions = other.versions }
             facts.merge(other.facts)
             isUsed = isUsed || other.isUsed
@@ -68,23 +84,25 @@ public struct Roster: Equatable, Sendable {
         private var rank: (Int, UInt64, NodeMark) { (mark == .forgotten ? 1 : 0, markCount, mark) }
     }
 
-    /// The rows, in the order of their identities.
+    /// The rows, sorted by node ID.
     public private(set) var nodes: [Node] = []
-    /// The level that an operator has approved for all nodes (`flotilla upgrade finish`).
+    /// The format level that an operator has approved for all nodes with `flotilla upgrade finish`.
     public var approvedLevel = FormatLevel.original
 
-    /// A roster with these rows.
+    /// Creates a roster from rows in any order.
+    ///
+    /// Rows with the same node ID are merged. Once the roster has ``Limits/rosterNodes`` rows, further IDs are ignored.
     public init(_ nodes: [Node] = []) { for node in nodes { merge(node) } }
 
-    /// The row of a node.
+    /// The row with the given node ID, or `nil` if the roster has no such row.
     public subscript(id: NodeID) -> Node? {
         let place = place(of: id)
         return place < nodes.count && nodes[place].id == id ? nodes[place] : nil
     }
 
-    /// Adds a row, or merges it with the one that is there. A full roster takes no new rows.
+    /// Adds a row, or merges it into the existing row with the same ID. A full roster ignores new IDs.
     ///
-    /// - Returns: the row if that has changed it.
+    /// - Returns: the resulting row, or `nil` if the roster did not change.
     @discardableResult
     package mutating func merge(_ node: Node) -> Node? {
         let place = place(of: node.id)
@@ -98,13 +116,13 @@ public struct Roster: Equatable, Sendable {
         return nodes[place] == before ? nil : nodes[place]
     }
 
-    /// Takes all that is newer in another copy.
+    /// Merges all rows and the approved format level of another copy into this roster.
     package mutating func merge(_ other: Roster) {
         for node in other.nodes { merge(node) }
         approvedLevel = max(approvedLevel, other.approvedLevel)
     }
 
-    /// The position of the first row whose identity is not lower.
+    /// Returns the position of the first row whose ID is not less than `id`.
     private func place(of id: NodeID) -> Int {
         var (low, high) = (0, nodes.count)
         while low < high {
@@ -118,11 +136,11 @@ public struct Roster: Equatable, Sendable {
 extension NodeID {
     private static let standInHigh: UInt64 = 0x6e69_2d64_6e61_7473
 
-    /// The identity under which a cluster is started on a node that was never met. It follows from the name, so all nodes
-    /// choose the same one.
+    /// Creates the placeholder ID that a new cluster uses for a node that has never connected. The ID is derived from
+    /// the node's name, so all nodes compute the same ID.
     package init(standInFor name: NodeName) { self.init(high: Self.standInHigh, low: Placement.hash("\(name)")) }
 
-    /// Whether this is a stand-in, which no node has.
+    /// Whether the ID is a placeholder rather than the ID of a real node.
     package var isStandIn: Bool { high == Self.standInHigh }
 }
 
@@ -130,7 +148,7 @@ extension Roster: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         buffer.writeLittle(approvedLevel.rawValue)
         buffer.writeList(nodes) { buffer, node in
-            // A block, so that a later release can add to a row.
+            // Each row has a length prefix, so that a later release can append fields to the row.
             var row = ByteBuffer()
             node.encode(into: &row)
             buffer.writeBlock(row)
@@ -149,7 +167,7 @@ extension Roster: WireCodable {
 }
 
 extension Roster.Node: WireCodable {
-    /// The longest encoded row.
+    /// The maximum size of an encoded row.
     package static let byteCountMax = 2_048
 
     public func encode(into buffer: inout ByteBuffer) {

@@ -1,57 +1,68 @@
 import NIOCore
 
-/// What a node says about one of its servers, whether that runs or not.
+/// A node's summary of one of its members, which may or may not be running.
 @_documentation(visibility: internal)
 public struct ServerSummary: Equatable, Sendable {
+    /// The operating state of a member.
     public enum State: UInt8, Sendable, CaseIterable {
-        /// It leads, and a majority of the voters is up.
+        /// The member is the leader, and a majority of the voters is up.
         case leading = 0
-        /// It runs and applies entries.
+        /// The member is running and applies entries.
         case running = 1
-        /// It runs and votes, but applies nothing: its machine has failed, or is not restored yet.
+        /// The member is running and votes, but applies no entries, because its state machine has failed or has not
+        /// been restored yet.
         case halted = 2
-        /// An operator has stopped it.
+        /// An operator has stopped the member.
         case stopped = 3
-        /// Its files are damaged, or its cluster has left it behind. Its log is not known.
+        /// The member's files are corrupted, or a recovery from quorum loss excluded the member. The contents of its
+        /// Raft log are unknown.
         case lost = 4
-        /// It was removed from its cluster.
+        /// The member was removed from its cluster.
         case removed = 5
-        /// The deletion of its cluster is committed, so it is gone in a moment.
+        /// The deletion of the cluster is committed, and the member is about to be deleted.
         case ending = 6
     }
 
-    /// The name of its cluster.
+    /// The name of the member's cluster.
     public var name: ClusterName
+    /// The node that hosts the member.
     public var node: NodeName
+    /// The ID of the member's cluster.
     public var cluster: ClusterID
+    /// The member's unique ID.
     public var uid: ServerUID
-    /// The name of its state machine, as registered at the nodes.
+    /// The name under which the cluster's state machine is registered on the nodes.
     public var machine: String
+    /// The member's operating state.
     public var state: State
-    /// The members as the server knows them, without level and move.
+    /// The cluster's membership as known to this member, without the format level, move and intent.
     public var configuration: ClusterConfiguration
-    /// Whether its cluster is past its start, which can't be given up any more.
+    /// Whether the cluster's creation has progressed so far that it can no longer be abandoned.
     public var isEstablished = true
-    /// The version of the state machine that it runs.
+    /// The state machine version that the member runs.
     public var version: MachineVersion = 0
+    /// The member's current term.
     public var term = Term.zero
-    /// The leader, if the server knows one.
+    /// The cluster's leader, or `nil` if the member knows no leader.
     public var leader: ServerID?
-    /// The index and the term of its last entry.
+    /// The index of the last entry in the member's Raft log.
     public var lastIndex = LogIndex.zero
+    /// The term of the last entry in the member's Raft log.
     public var lastTerm = Term.zero
-    /// The last entry that it has applied.
+    /// The index of the last entry that the member has applied.
     public var applied = LogIndex.zero
-    /// The intent of its cluster. Only a `ServerPage` carries this and the following.
+    /// The cluster's intent. This field and the following fields are transmitted only as part of a `ServerPage`.
     public var intent: Intent?
-    /// On a leader whose cluster lacks voters: how many it has, and what it waits for. Otherwise empty.
+    /// On the leader of an under-replicated cluster, a description of how many voters the cluster has and what the
+    /// leader is waiting for. Otherwise an empty string.
     public var shortage = ""
-    /// On a leader: why it has lately cancelled a copy, or why no node accepts its next step. Otherwise empty.
+    /// On a leader, the reason why the leader recently cancelled copying data to a new member, or why no node accepts
+    /// the next healing step. Otherwise an empty string.
     package var obstacle = ""
-    /// Whether its cluster was made from an archive.
+    /// Whether the cluster was restored from an archive.
     package var isRestored = false
 
-    /// A server of an established cluster, with an empty log.
+    /// Creates a summary of a member that has an empty log and belongs to an established cluster.
     public init(
         name: ClusterName, node: NodeName, cluster: ClusterID, uid: ServerUID, machine: String, state: State,
         configuration: ClusterConfiguration
@@ -65,13 +76,15 @@ public struct ServerSummary: Equatable, Sendable {
         self.configuration = configuration
     }
 
+    /// The member's full name, written `name@node`.
     public var id: ServerID { ServerID(cluster: name, node: node) }
 
-    /// Whether it keeps other clusters from getting its name. The name of a deleted cluster is free at once, even while a
-    /// node with a slow disk still has a server of it.
+    /// Whether the member prevents other clusters from using its cluster's name.
+    ///
+    /// The name of a deleted cluster is available immediately, even if a node with a slow disk still hosts a member.
     public var holdsName: Bool { state != .removed && state != .ending }
 
-    /// Whether its cluster can have clients, now or once the server is started again.
+    /// Whether the cluster is established and the member can serve clients, either now or after a restart.
     public var isAlive: Bool { isEstablished && state.rawValue <= State.stopped.rawValue }
 }
 

@@ -1,7 +1,9 @@
 import NIOCore
 
 extension ByteBuffer {
-    /// Appends an integer, little-endian.
+    /// Appends a fixed-width integer in little-endian byte order.
+    ///
+    /// Read the value with `WireReader.integer(as:)`.
     @inlinable
     public mutating func writeLittle<Number: FixedWidthInteger>(_ value: Number) {
         writeInPlace(atMost: MemoryLayout<Number>.size) { room in
@@ -10,7 +12,7 @@ extension ByteBuffer {
         }
     }
 
-    /// Appends bytes, at half the cost of `writeBytes` if they are few.
+    /// Appends bytes. For short inputs, this method costs half as much as `writeBytes`.
     @inlinable
     package mutating func writeRaw(_ bytes: UnsafeRawBufferPointer) {
         guard let source = bytes.baseAddress else { return }
@@ -20,13 +22,13 @@ extension ByteBuffer {
         }
     }
 
-    /// Appends the readable bytes of another buffer in the same way.
+    /// Appends the readable bytes of another buffer, with the same optimisation for short inputs.
     @inlinable
     package mutating func writeRaw(_ other: ByteBuffer) { other.withUnsafeReadableBytes { writeRaw($0) } }
 
-    /// Like `writeWithUnsafeMutableBytes`, with fewer checks where the buffer has the room already.
+    /// Works like `writeWithUnsafeMutableBytes`, but with fewer checks if the buffer already has enough capacity.
     ///
-    /// - Parameter write: gets at least `limit` bytes, and returns how many it has written.
+    /// - Parameter write: receives at least `limit` writable bytes, and returns the number of bytes written.
     @inlinable @inline(__always)
     package mutating func writeInPlace(atMost limit: Int, _ write: (UnsafeMutableRawBufferPointer) -> Int) {
         if writableBytes < limit { reserveCapacity(minimumWritableBytes: limit) }
@@ -37,28 +39,38 @@ extension ByteBuffer {
         moveWriterIndex(forwardBy: count)
     }
 
-    /// Appends one byte, 0 or 1.
+    /// Appends a Boolean as one byte, 0 or 1.
+    ///
+    /// Read the value with `WireReader.bool()`.
     public mutating func writeBool(_ value: Bool) { writeInteger(value ? 1 : 0, as: UInt8.self) }
 
-    /// Appends a 32-bit length and the bytes.
+    /// Appends a 32-bit length followed by the readable bytes of `block`.
+    ///
+    /// Read the bytes with `WireReader.block(limit:)` or `WireReader.bytes(limit:)`.
     public mutating func writeBlock(_ block: ByteBuffer) {
         writeLittle(UInt32(block.readableBytes))
         writeImmutableBuffer(block)
     }
 
-    /// Appends a 32-bit length and the whole text as UTF-8. `WireReader.wholeText` reads it.
+    /// Appends a 32-bit length followed by the complete string in UTF-8.
+    ///
+    /// Read the string with `WireReader.wholeText()`.
     public mutating func writeWholeText(_ text: String) {
         writeLittle(UInt32(text.utf8.count))
         writeString(text)
     }
 
-    /// Appends a 16-bit length and the text as UTF-8. A text of more than `limit` bytes is cut before the first
-    /// character that does not fit, so use `writeWholeText` for data. The limit must be below 64 KiB.
+    /// Appends a 16-bit length followed by the string in UTF-8, truncated to at most `limit` bytes.
+    ///
+    /// A longer string is silently truncated at a character boundary, so use `writeWholeText(_:)` for application data.
+    /// Read the string with `WireReader.string(limit:)`.
+    ///
+    /// - Parameter limit: the maximum length in bytes, 255 by default. The limit must be less than 65,536.
     public mutating func writeText(_ text: String, limit: Int = Limits.nameBytes) {
         var kept = text[...]
         if text.utf8.count > limit {
-            // Looks back from the limit for the start of a character: the text may be far longer, so its characters are
-            // not counted.
+            // Search backwards from the limit for a character boundary. Counting characters would be slow, because the
+            // string may be much longer than the limit.
             var end = text.utf8.index(text.startIndex, offsetBy: limit)
             while String.Index(end, within: text) == nil { end = text.utf8.index(before: end) }
             kept = text[..<end]
@@ -67,30 +79,40 @@ extension ByteBuffer {
         writeSubstring(kept)
     }
 
-    /// Appends the 16 bytes of an identity.
+    /// Appends a node ID, cluster ID or member ID as 16 bytes.
+    ///
+    /// Read the ID with `WireReader.identifier(as:)`.
     public mutating func writeIdentifier(_ identifier: some UniqueIdentifier) {
         writeLittle(identifier.high)
         writeLittle(identifier.low)
     }
 
-    /// Appends an identity, or sixteen zero bytes for `nil`.
+    /// Appends an optional ID as 16 bytes, which are all zero for `nil`.
+    ///
+    /// Read the ID with `WireReader.optionalIdentifier(as:)`.
     public mutating func writeIdentifier<Identifier: UniqueIdentifier>(optional identifier: Identifier?) {
         writeIdentifier(identifier ?? .none)
     }
 
-    /// Appends a server's name and node.
+    /// Appends a member's name followed by the name of its node.
+    ///
+    /// Read the value with `WireReader.serverID()`.
     public mutating func writeServerID(_ server: ServerID) {
         writeText(server.name)
         writeText(server.node.description)
     }
 
-    /// Appends an address.
+    /// Appends the host and the port of an address.
+    ///
+    /// Read the address with `WireReader.address()`.
     public mutating func writeAddress(_ address: NodeAddress) {
         writeText(address.host)
         writeLittle(address.port)
     }
 
-    /// Appends a 32-bit count and every element.
+    /// Appends a 32-bit count, and then calls `write` to append each element in order.
+    ///
+    /// Read the elements with `WireReader.list(limit:_:)`.
     public mutating func writeList<Element>(_ elements: [Element], _ write: (inout ByteBuffer, Element) -> Void) {
         writeLittle(UInt32(elements.count))
         for element in elements { write(&self, element) }

@@ -1,7 +1,7 @@
 extension CertifiedName {
-    /// Why the owner of a certificate may not say a hello or a welcome; `nil` if it may.
+    /// Returns why the certificate's owner may not claim `role` in a handshake, or `nil` if the role is allowed.
     ///
-    /// A node may also connect as a client: it may do everything anyway.
+    /// A node may also connect as a client, because a node already has all permissions.
     public func refusal(of role: Hello.Role) -> String? {
         switch role {
         case .client: return nil

@@ -1,5 +1,6 @@
-/// Reads little-endian fields one after the other from borrowed memory: the counterpart of `FieldWriter`. It checks what
-/// `WireReader` checks, at a fraction of the cost. It must not outlive the memory.
+/// Reads consecutive little-endian fields from borrowed memory, as the counterpart of `FieldWriter`.
+///
+/// The reader performs the same checks as `WireReader` at a fraction of the cost, but must not outlive the memory.
 struct FieldReader {
     private let bytes: UnsafeRawBufferPointer
     /// How many bytes were read.

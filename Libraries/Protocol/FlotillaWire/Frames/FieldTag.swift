@@ -15,7 +15,7 @@ extension ByteBuffer {
 }
 
 extension WireReader {
-    /// Reads the next byte if it is this tag.
+    /// Consumes the next byte and returns `true` if the byte is `tag`. Otherwise consumes nothing.
     mutating func take(_ tag: FieldTag) -> Bool {
         var rest = self
         // Reading one byte can't fail while a byte remains.

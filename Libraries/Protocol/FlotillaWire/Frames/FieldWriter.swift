@@ -1,7 +1,9 @@
 import NIOCore
 
-/// Writes little-endian fields one after the other into reserved memory. A message has ten or more fields, and a
-/// separate write to a `ByteBuffer` for each costs more than the field itself.
+/// Writes consecutive little-endian fields into reserved memory.
+///
+/// A message has ten or more fields, and the overhead of a separate `ByteBuffer` write would exceed the cost of storing
+/// each field.
 struct FieldWriter {
     private let bytes: UnsafeMutableRawBufferPointer
     /// How many bytes were written.
@@ -34,7 +36,7 @@ struct FieldWriter {
     /// Writes one byte, 0 or 1.
     mutating func write(_ value: Bool) { write(UInt8(value ? 1 : 0)) }
 
-    /// Writes 16 bytes of an identity.
+    /// Writes 16 bytes of an ID.
     @inline(__always)
     mutating func write(_ identifier: some UniqueIdentifier) {
         write(identifier.high)

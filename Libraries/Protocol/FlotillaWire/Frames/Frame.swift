@@ -1,22 +1,22 @@
-/// The type of a frame, and so the form of its body.
+/// The type of a frame, which determines the layout of the frame's body.
 ///
-/// **A frame** is 16 bytes of `FrameHeader` and a body. A connection carries nothing but frames, in both directions.
-/// All numbers are little-endian. Bytes left over at the end of a body are skipped, so that a newer minor version can
+/// Each direction of a connection is a sequence of frames. A frame consists of a 16-byte `FrameHeader` and a body, and
+/// all integers are little-endian. Receivers ignore extra bytes at the end of a body, so that a newer minor version can
 /// add fields. docs/internals/client-protocol.md and Libraries/NodeProtocol.md describe every body.
 ///
-/// A connection starts with `hello` from the side that dialled and `welcome` from the other side (`Hello`). Three kinds
-/// of conversation follow, all on the node's one port:
+/// The side that opened the connection sends `hello`, and the other side responds with `welcome` (see `Hello`). A node
+/// serves three kinds of traffic on a single port:
 ///
-/// - **Clients** send commands and queries in batches, in which each item has a correlation of its own (`CommandBatch`,
-///   `QueryBatch`; answered by `ResultBatch` or `Rejections`). Everything else is a `ClientRequest`, which the node
-///   answers with one `ClientResponse` of the same correlation. A node sends `SessionEvents` to a client unasked.
-/// - **Nodes** keep one connection to each other. `PeerMessage` is about the nodes and their servers as a whole.
-///   `ConsensusMessage` goes from one server of a cluster to another: Raft.
-/// - **Archivers**, which back clusters up and restore them, connect as clients and send `ArchiveRequest`, answered by
-///   `ArchiveResponse`.
+/// - **Clients** send a `CommandBatch` or `QueryBatch`, in which each item has its own correlation ID, and receive a
+///   `ResultBatch` or `Rejections`. Any other request is a `ClientRequest`, which receives one `ClientResponse` with
+///   the same correlation ID. A node also pushes `SessionEvents` to clients.
+/// - **Nodes** keep one connection per pair of nodes. A `PeerMessage` concerns the nodes or the members that they host.
+///   A `ConsensusMessage` is a Raft message between two members of a cluster.
+/// - **Archivers** back up and restore clusters. An archiver connects as a client, sends an `ArchiveRequest`, and
+///   receives an `ArchiveResponse`.
 ///
-/// The number of a type never gets another meaning. A node answers an unknown type from a client with `error`, and
-/// counts and skips one from a node.
+/// Type numbers are never reused. A node responds with `error` to an unknown type from a client, and counts and skips
+/// an unknown type from another node.
 @_documentation(visibility: internal)
 public enum FrameType: UInt8, Sendable, CaseIterable {
     // Every connection.
@@ -42,7 +42,7 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case addresses = 30
     case deletionsHeard = 31
 
-    // Between nodes, from one server to another.
+    // Between nodes, from one member to another.
     case appendEntries = 32
     case appendReply = 33
     case commitNotice = 34
@@ -77,7 +77,7 @@ public enum FrameType: UInt8, Sendable, CaseIterable {
     case queries = 67
     case answers = 68
 
-    // Between client and node: everything else. Each request has one answer.
+    // Between client and node: all other requests. Each request has one response.
     case locate = 80
     case located = 81
     case startCluster = 82

@@ -1,25 +1,25 @@
 import NIOCore
 
-/// The fixed start of a frame: 16 bytes, little-endian.
+/// The header of a frame: 16 bytes, little-endian.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
-/// | 0 | 4 | length of what follows this field: 12 and the length of the body |
+/// | 0 | 4 | length of the rest of the frame: 12 plus the length of the body |
 /// | 4 | 1 | type |
-/// | 5 | 1 | flags, 0 so far |
-/// | 6 | 2 | shard of the receiver, 0 so far |
-/// | 8 | 8 | correlation: the number that the sender of a request chose; the answer repeats it |
+/// | 5 | 1 | flags, currently 0 |
+/// | 6 | 2 | shard of the receiver, currently 0 |
+/// | 8 | 8 | correlation ID, chosen by the sender of a request and repeated in the response |
 @_documentation(visibility: internal)
 public struct FrameHeader: Equatable, Sendable {
     public static let byteCount = 16
-    /// How many bytes of the header the length field counts.
+    /// The number of header bytes that are included in the value of the length field.
     public static let countedByteCount = 12
 
-    /// The type's number; `FrameType(rawValue:)` is `nil` for one that this version does not know.
+    /// The number of the frame type, which may have no corresponding case in `FrameType`.
     public var type: UInt8
     /// The length of the body.
     public var bodyLength: Int
-    /// The number of the request that this frame is or answers.
+    /// The correlation ID, which matches a response to its request.
     public var correlation: UInt64
 
     @inlinable
@@ -35,9 +35,9 @@ public struct FrameHeader: Equatable, Sendable {
 
     /// Reads the header at the start of `bytes`.
     ///
-    /// - Parameter limit: the highest length that the length field may say.
-    /// - Returns: `nil` if not all 16 bytes have arrived yet.
-    /// - Throws: `WireError` for a length that no frame can have, as soon as the length field has arrived.
+    /// - Parameter limit: the maximum value of the length field.
+    /// - Returns: `nil` if fewer than 16 bytes have arrived.
+    /// - Throws: `WireError` if the length is out of range. The length is checked as soon as its 4 bytes have arrived.
     @inlinable @inline(__always)
     public static func load(from bytes: UnsafeRawBufferPointer, limit: Int) throws(WireError) -> FrameHeader? {
         guard bytes.count >= 4, let base = bytes.baseAddress else { return nil }
@@ -51,7 +51,7 @@ public struct FrameHeader: Equatable, Sendable {
             correlation: UInt64(littleEndian: base.loadUnaligned(fromByteOffset: 8, as: UInt64.self)))
     }
 
-    /// Writes the 16 bytes to `base`, which must have room for them.
+    /// Writes the encoded header to `base`, which must point to at least 16 writable bytes.
     @inlinable
     public func store(to base: UnsafeMutableRawPointer) {
         base.storeBytes(
@@ -62,14 +62,14 @@ public struct FrameHeader: Equatable, Sendable {
 }
 
 extension ByteBuffer {
-    /// Appends a frame whose body `write` appends.
+    /// Appends a complete protocol frame, calling `write` to append the body.
     public mutating func writeFrame(
         _ type: FrameType, correlation: UInt64 = 0, _ write: (inout ByteBuffer) -> Void = { _ in }
     ) {
         writeFrame(number: type.rawValue, correlation: correlation, write)
     }
 
-    /// The same for a type that is no case of `FrameType`.
+    /// Appends a complete frame whose type number has no case in `FrameType`.
     package mutating func writeFrame(number: UInt8, correlation: UInt64 = 0, _ write: (inout ByteBuffer) -> Void) {
         let start = beginFrame(number: number, correlation: correlation)
         write(&self)
@@ -93,7 +93,7 @@ extension ByteBuffer {
         return start
     }
 
-    /// Fills in the length of the frame that starts at `start` and ends with the buffer's readable bytes.
+    /// Fills in the length of the frame that starts at `start` and ends at the buffer's writer index.
     public mutating func endFrame(from start: Int) {
         setInteger(UInt32(writerIndex - start - 4), at: start, endianness: .little)
     }

@@ -1,12 +1,11 @@
 import NIOCore
 
-/// The version of a protocol or a file format. Versions of the same major number understand each other: a higher minor
-/// number only adds.
+/// The version of a protocol or file format. Versions with the same major number are compatible.
 @_documentation(visibility: internal)
 public struct FormatVersion: Equatable, Sendable, CustomStringConvertible {
-    /// Rises with changes that older readers would misunderstand.
+    /// Increases with changes that older readers would misinterpret.
     public var major: UInt16
-    /// Rises with additions that older readers can skip.
+    /// Increases with additions that older readers can skip.
     public var minor: UInt16
     public init(major: UInt16, minor: UInt16) {
         self.major = major
@@ -14,12 +13,14 @@ public struct FormatVersion: Equatable, Sendable, CustomStringConvertible {
     }
     /// `major.minor`.
     public var description: String { "\(major).\(minor)" }
-    /// The wire protocol that this library speaks.
+    /// The version of the wire protocol that this library implements.
     public static let wire = FormatVersion(major: 1, minor: 0)
 }
 
-/// The first frame in each direction of a connection: who the sender is, and which protocol it speaks. The side that
-/// dialled sends `hello`. The other side answers with `welcome`, which has the same body, or sends `error` and closes.
+/// The handshake message, which identifies the sender and its protocol version.
+///
+/// The side that opened the connection sends `hello` as its first frame. The other side responds with `welcome`, which
+/// has the same layout, or sends `error` and closes the connection.
 @_documentation(visibility: internal)
 public struct Hello: Equatable, Sendable {
     /// "FLTL" as bytes on the wire.
@@ -27,20 +28,23 @@ public struct Hello: Equatable, Sendable {
 
     /// What a connection between nodes is used for.
     public enum Lane: UInt8, Sendable, CaseIterable {
-        /// Control messages and log entries.
+        /// All traffic between nodes.
         case log = 0
-        /// Snapshots and repair.
+        /// Reserved for snapshots and repair. Nodes currently reject connections for this lane.
         case bulk = 1
     }
 
-    /// Who a node is.
+    /// The ID, name and address of a running node.
     public struct Node: Equatable, Sendable {
+        /// The ID of the node's data directory.
         public var id: NodeID
+        /// The node's name.
         public var name: NodeName
-        /// How often it has been started on its data directory.
+        /// The number of times that the node has started on its data directory.
         public var incarnation: Incarnation
-        /// The address at which others reach it.
+        /// The address that the node advertises to clients and other nodes.
         public var address: NodeAddress
+        /// Creates a description of a node.
         public init(id: NodeID, name: NodeName, incarnation: Incarnation, address: NodeAddress) {
             self.id = id
             self.name = name
@@ -49,12 +53,12 @@ public struct Hello: Equatable, Sendable {
         }
     }
 
-    /// What a node found in its data directory when it was started. Other nodes use it to recognise a node that runs on
-    /// an old copy of its data.
+    /// The state of a node's data directory at startup. Other nodes use these values to detect a node that runs on a
+    /// stale copy of its directory.
     public struct Start: Equatable, Sendable {
-        /// A random number drawn at this start and kept in the directory.
+        /// A random number that the node generated at this start and stored in the directory.
         public var number: UInt64
-        /// The number of the start before, as found in the directory; 0 in a new one.
+        /// The random number of the previous start, as read from the directory, or 0 for a new directory.
         public var previous: UInt64
         /// The number of the newest batch in the write-ahead log.
         public var lastBatch: UInt64
@@ -65,11 +69,11 @@ public struct Hello: Equatable, Sendable {
         }
     }
 
-    /// Who speaks.
+    /// The kind of sender and receiver, with the information that identifies the sender.
     public enum Role: Equatable, Sendable {
         /// A node, to another node.
         case peer(Node, Lane, Start)
-        /// A client, with a random number that it has drawn for itself.
+        /// A client, identified by a random number that the client generated.
         case client(UInt64)
         /// A node, in its welcome to a client.
         case server(Node)
@@ -81,21 +85,21 @@ public struct Hello: Equatable, Sendable {
     /// A bit for each optional feature that the sender understands.
     public var features: UInt64
 
-    /// The feature of nodes that keep a roster, and answer which names they hold and how far their members are.
+    /// Set by nodes that keep a roster, and that respond to queries about cluster names and their members' progress.
     public static let fleetFeature: UInt64 = 1
-    /// The feature of nodes that take chunks of a snapshot before they have requested them.
+    /// Set by nodes that accept snapshot chunks before requesting them.
     package static let earlyChunksFeature: UInt64 = 2
-    /// The feature of clients that don't need the queries of one frame answered from one state.
+    /// Set by clients that allow the queries of one frame to be answered from different states.
     package static let separateQueriesFeature: UInt64 = 4
-    /// The feature of nodes that know `HealingMessage`, and the identities of fleets.
+    /// Set by nodes that support `HealingMessage` and fleet IDs.
     package static let healingFeature: UInt64 = 8
-    /// The feature of clients that know the error `noRoom`. Others get `busy` in its place.
+    /// Set by clients that understand the error `noRoom`. Other clients receive `busy` instead.
     package static let noRoomFeature: UInt64 = 16
-    /// The feature of nodes that let a founded fleet claim an empty node by dialling it.
+    /// Set by nodes that let a fleet with a fleet ID claim an unused node by connecting to that node.
     package static let claimsFeature: UInt64 = 32
-    /// What a client of this release announces.
+    /// The features that a client of this release announces.
     package static let clientFeatures = separateQueriesFeature | noRoomFeature
-    /// What a node of this release announces.
+    /// The features that a node of this release announces.
     package static let nodeFeatures = fleetFeature | earlyChunksFeature | healingFeature | claimsFeature
 
     public init(role: Role, version: FormatVersion = .wire, features: UInt64 = 0) {

@@ -1,6 +1,6 @@
-/// Why received or stored bytes can't be read.
+/// An error that explains why received or stored bytes cannot be decoded.
 public struct WireError: Error, Equatable, CustomStringConvertible {
-    /// The kind of fault.
+    /// The kind of decoding failure.
     public struct Code: Hashable, Sendable, CustomStringConvertible {
         private enum Value: String {
             case truncated
@@ -12,32 +12,33 @@ public struct WireError: Error, Equatable, CustomStringConvertible {
         }
         private let value: Value
         private init(_ value: Value) { self.value = value }
-        /// The bytes end before the message does.
+        /// The input ends before the value is complete.
         public static let truncated = Code(.truncated)
-        /// A field has a value that it can't have.
+        /// A field has an invalid value.
         public static let malformed = Code(.malformed)
-        /// A length or a count is above its limit.
+        /// A length, count or other number exceeds its limit.
         public static let limit = Code(.limit)
-        /// The other side speaks another major version of the protocol.
+        /// The other side uses a different major version of the protocol.
         public static let version = Code(.version)
         /// A checksum does not match.
         public static let checksum = Code(.checksum)
-        /// A query was read, but its machine has thrown an error.
+        /// A query was decoded, but the state machine threw an error while answering it.
         package static let thrown = Code(.thrown)
         /// The code's name.
         public var description: String { value.rawValue }
     }
 
-    /// The kind of fault.
+    /// The kind of decoding failure.
     public let code: Code
-    /// What is wrong, for people.
+    /// A human-readable explanation of the failure.
     public let message: String
 
+    /// Creates an error with a code and a human-readable message.
     public init(_ code: Code, _ message: String) {
         self.code = code
         self.message = message
     }
 
-    /// Code and message.
+    /// The code followed by the message.
     public var description: String { "\(code): \(message)" }
 }

@@ -1,54 +1,61 @@
 import NIOCore
 
-/// Reads little-endian fields from a buffer. It checks every length before using it.
+/// A cursor that decodes little-endian fields from a buffer.
 ///
-/// Bytes left over at the end of a message are no error: a newer minor version may have added fields there.
+/// Each method advances the reader past the field that it reads. The reader validates every length, and throws a
+/// ``WireError`` with the code `truncated` if too few bytes remain. A method that throws may have consumed part of its
+/// field.
+///
+/// The reader does not treat unread bytes at the end of a message as an error, because a newer version may have added
+/// fields there.
 public struct WireReader: Sendable {
     @usableFromInline var unread: ByteBuffer
-    /// Whether the bytes are a command that was appended before format level 1. It must be read as it was then.
+    /// Whether the bytes are a command that the leader did not check, as below format level 1. Such a command must be
+    /// decoded by the rules that applied when the command was appended.
     package var isOfUncheckedEntry = false
     package var unknownFields = UnknownFields.skipped
 
-    /// What a `FlotillaCodable` type does with fields that it does not have.
+    /// How a `FlotillaCodable` type handles encoded fields that the type does not declare.
     package enum UnknownFields: Sendable {
         case skipped
         case refused
-        /// They are skipped, and reported if a state is being restored.
+        /// The fields are skipped, and are reported if a state is being restored.
         case reported
     }
 
-    /// A reader of the buffer's readable bytes.
+    /// Creates a reader for the readable bytes of `buffer`. Reading does not change the caller's buffer.
     @inlinable
     public init(_ buffer: ByteBuffer) { unread = buffer }
 
-    /// A reader of a command in the log.
+    /// Creates a reader for a command from the Raft log.
     @usableFromInline
     package init(command: ByteBuffer, isChecked: Bool) {
         unread = command
         isOfUncheckedEntry = !isChecked
     }
 
-    /// A reader of a query. An answer that ignores a part of its query would be wrong.
+    /// Creates a reader for a query. Unknown fields are rejected, because an answer that ignores part of its query
+    /// would be wrong.
     @usableFromInline
     package init(query: ByteBuffer) {
         unread = query
         unknownFields = .refused
     }
 
-    /// What has not been read yet.
+    /// The unread bytes. Accessing this property does not advance the reader.
     @inlinable
     public var rest: ByteBuffer { unread }
 
-    /// How many bytes have not been read yet.
+    /// The number of unread bytes.
     @inlinable
     public var remaining: Int { unread.readableBytes }
 
-    /// Reads a fixed-width integer.
+    /// Reads a little-endian integer, as written by `ByteBuffer.writeLittle(_:)`.
     @inlinable @inline(__always)
     public mutating func integer<Number: FixedWidthInteger>(
         as type: Number.Type = Number.self
     ) throws(WireError) -> Number {
-        // A single access to the bytes: `readInteger` makes several, and every field of every message is read here.
+        // Every field of every message is read here, so access the storage once. `readInteger` needs several accesses.
         let size = MemoryLayout<Number>.size
         guard unread.readableBytes >= size else { throw Self.truncated(size, left: unread.readableBytes) }
         let start = unread.readerIndex
@@ -62,7 +69,9 @@ public struct WireReader: Sendable {
         WireError(.truncated, "\(expected) bytes expected, \(left) left")
     }
 
-    /// Reads one byte that must be 0 or 1.
+    /// Reads a Boolean, as written by `ByteBuffer.writeBool(_:)`.
+    ///
+    /// - Throws: ``WireError`` if the byte is missing, or is neither 0 nor 1.
     @inlinable
     public mutating func bool() throws(WireError) -> Bool { try Self.bool(try integer()) }
 
@@ -84,9 +93,11 @@ public struct WireReader: Sendable {
         return slice
     }
 
-    /// Reads a 32-bit length and that many bytes as a slice, which shares memory with the source.
+    /// Reads a 32-bit length followed by that many bytes, as written by `ByteBuffer.writeBlock(_:)`.
     ///
-    /// - Parameter limit: the highest length that is accepted; the error names it.
+    /// - Parameter limit: the maximum length in bytes.
+    /// - Returns: a slice that shares memory with the source buffer, and so keeps that buffer's storage allocated.
+    /// - Throws: ``WireError`` if the block is incomplete or longer than `limit`.
     @inlinable
     public mutating func block(limit: Int) throws(WireError) -> ByteBuffer {
         let length = Int(try integer(as: UInt32.self))
@@ -94,9 +105,12 @@ public struct WireReader: Sendable {
         return try slice(length)
     }
 
-    /// Reads a 32-bit length and copies that many bytes. For short blocks a copy costs less than a slice.
+    /// Reads a 32-bit length, and copies that many bytes into an array.
     ///
-    /// - Parameter limit: the highest length that is accepted; the error names it.
+    /// The encoding is the same as for ``block(limit:)``. For short blocks, a copy is cheaper than a slice.
+    ///
+    /// - Parameter limit: the maximum length in bytes.
+    /// - Throws: ``WireError`` if the block is incomplete or longer than `limit`.
     public mutating func bytes(limit: Int) throws(WireError) -> [UInt8] {
         let length = Int(try integer(as: UInt32.self))
         guard length <= limit else { throw WireError(.limit, "\(length) bytes, the limit is \(limit)") }
@@ -106,14 +120,19 @@ public struct WireReader: Sendable {
         return bytes
     }
 
-    /// Reads a 16-bit length and that many bytes of UTF-8.
+    /// Reads a string with a 16-bit length, as written by `ByteBuffer.writeText(_:limit:)`.
+    ///
+    /// - Parameter limit: the maximum length in bytes, 255 by default.
+    /// - Throws: ``WireError`` if the string is incomplete, longer than `limit`, or not valid UTF-8.
     public mutating func string(limit: Int = Limits.nameBytes) throws(WireError) -> String {
         let length = Int(try integer(as: UInt16.self))
         guard length <= limit else { throw WireError(.limit, "a text of \(length) bytes, the limit is \(limit)") }
         return try Self.text(in: try slice(length))
     }
 
-    /// Reads a 32-bit length and that many bytes of UTF-8, as `ByteBuffer.writeWholeText` writes them.
+    /// Reads a string with a 32-bit length, as written by `ByteBuffer.writeWholeText(_:)`.
+    ///
+    /// - Throws: ``WireError`` if the string is incomplete or not valid UTF-8.
     public mutating func wholeText() throws(WireError) -> String { try Self.text(in: try block(limit: .max)) }
 
     private static func text(in bytes: ByteBuffer) throws(WireError) -> String {
@@ -123,7 +142,7 @@ public struct WireReader: Sendable {
         return text
     }
 
-    /// Reads the 16 bytes of an identity.
+    /// Reads a 16-byte node ID, cluster ID or member ID, as written by `ByteBuffer.writeIdentifier(_:)`.
     @inlinable
     public mutating func identifier<Identifier: UniqueIdentifier>(
         as type: Identifier.Type = Identifier.self
@@ -132,7 +151,7 @@ public struct WireReader: Sendable {
         return Identifier(high: try integer(), low: try integer())
     }
 
-    /// Reads an identity; sixteen zero bytes are `nil`.
+    /// Reads a 16-byte ID, and returns `nil` if all bytes are zero.
     public mutating func optionalIdentifier<Identifier: UniqueIdentifier>(
         as type: Identifier.Type = Identifier.self
     ) throws(WireError) -> Identifier? {
@@ -140,16 +159,16 @@ public struct WireReader: Sendable {
         return identifier == .none ? nil : identifier
     }
 
-    /// Reads an index; one above `Limits.position` is refused.
+    /// Reads a 64-bit log index, and throws if the index exceeds ``Limits/position``.
     public mutating func index() throws(WireError) -> LogIndex { LogIndex(try position(as: "index")) }
 
-    /// Reads a term; one above `Limits.position` is refused.
+    /// Reads a 64-bit term, and throws if the term exceeds ``Limits/position``.
     public mutating func term() throws(WireError) -> Term { Term(try position(as: "term")) }
 
-    /// Reads the flag that stands before fields which a later version has added to a message.
+    /// Consumes the flag that precedes the fields that a later release added to a message.
     ///
-    /// - Returns: whether the added fields follow. A sender of an older version ends the message before the flag.
-    ///   Anything there but a 1 is skipped.
+    /// - Returns: whether the added fields follow. An older sender ends the message before the flag. A byte other than
+    ///   1 is left unread, because the byte may be a `FieldTag`.
     mutating func hasAddedFields() -> Bool {
         var rest = self
         guard (try? rest.bool()) == true else { return false }
@@ -157,18 +176,18 @@ public struct WireReader: Sendable {
         return true
     }
 
-    /// Reads one byte that stands for a case of an enumeration.
+    /// Reads one byte as the raw value of an enumeration.
     ///
-    /// - Parameter kind: what the cases are, for the error.
+    /// - Parameter kind: a description of the enumeration, for the error message.
     mutating func choice<Choice: RawRepresentable<UInt8>>(_ kind: String) throws(WireError) -> Choice {
         let number: UInt8 = try integer()
         guard let choice = Choice(rawValue: number) else { throw WireError(.malformed, "unknown \(kind): \(number)") }
         return choice
     }
 
-    /// Reads a number that only ever rises; one above `Limits.position` is refused.
+    /// Reads a 64-bit counter, and throws if the counter exceeds `Limits.position`.
     ///
-    /// - Parameter kind: what the number counts, for the error.
+    /// - Parameter kind: a description of the counter, for the error message.
     @inline(__always)
     mutating func position(as kind: StaticString) throws(WireError) -> UInt64 {
         try Self.position(try integer(), as: kind)
@@ -185,27 +204,29 @@ public struct WireReader: Sendable {
         WireError(.limit, "\(kind) \(number), the limit is \(Limits.position)")
     }
 
-    /// Reads the name of a node and checks it against the rule for names.
+    /// Reads a string with a 16-bit length as a node name, and throws if the name is invalid.
     public mutating func nodeName() throws(WireError) -> NodeName {
         let text = try string()
         do { return try NodeName(text) } catch { throw WireError(.malformed, error.description) }
     }
 
-    /// Reads the name of a node and checks it against the rule for names; an empty text is `nil`.
+    /// Reads a node name like ``nodeName()``, but returns `nil` for an empty string.
     public mutating func optionalNodeName() throws(WireError) -> NodeName? {
         let text = try string()
         if text.isEmpty { return nil }
         do { return try NodeName(text) } catch { throw WireError(.malformed, error.description) }
     }
 
-    /// Reads the name of a cluster and checks it against the rule for names.
+    /// Reads a string with a 16-bit length as a cluster name, and throws if the name is invalid.
+    ///
+    /// The reserved name of the fleet's internal catalogue is also accepted.
     public mutating func clusterName() throws(WireError) -> ClusterName {
         let text = try string()
         if let catalogue = ClusterName(catalogue: text) { return catalogue }
         do { return try ClusterName(text) } catch { throw WireError(.malformed, error.description) }
     }
 
-    /// Reads the name of a server and that of its node, and checks both against the rule for names.
+    /// Reads a member's full name, as written by `ByteBuffer.writeServerID(_:)`, and throws if the name is invalid.
     public mutating func serverID() throws(WireError) -> ServerID {
         let name = try string()
         let node = try nodeName()
@@ -213,14 +234,20 @@ public struct WireReader: Sendable {
         do { return try ServerID(name: name, node: node) } catch { throw WireError(.malformed, error.description) }
     }
 
-    /// Reads a host and a port.
+    /// Reads a host and a port, as written by `ByteBuffer.writeAddress(_:)`.
     public mutating func address() throws(WireError) -> NodeAddress {
         NodeAddress(host: try string(), port: try integer())
     }
 
-    /// Reads a 32-bit count and that many elements.
+    /// Reads a 32-bit count followed by that many elements, as written by `ByteBuffer.writeList(_:_:)`.
     ///
-    /// No memory is reserved for the count, so a false one costs nothing: reading fails when the bytes run out.
+    /// The method does not reserve memory in advance. A false count therefore causes no large allocation, and reading
+    /// fails when the input ends.
+    ///
+    /// - Parameters:
+    ///   - limit: the maximum number of elements.
+    ///   - element: reads one element.
+    /// - Throws: ``WireError`` if the count is incomplete or exceeds `limit`, or if `element` throws.
     @inlinable
     public mutating func list<Element>(
         limit: Int, _ element: (inout WireReader) throws(WireError) -> Element
@@ -242,7 +269,7 @@ public struct WireReader: Sendable {
         try list(limit: limit) { (reader) throws(WireError) -> Value in try Value(from: &reader) }
     }
 
-    /// Reads a list of identities.
+    /// Reads a list of IDs.
     mutating func identifiers<Identifier: UniqueIdentifier>(limit: Int) throws(WireError) -> [Identifier] {
         try list(limit: limit) { (reader) throws(WireError) -> Identifier in try reader.identifier() }
     }

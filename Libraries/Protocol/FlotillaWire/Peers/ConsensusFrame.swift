@@ -1,12 +1,12 @@
 import NIOCore
 
-/// The sender and the receiver of a consensus message. It names the cluster and the storage of both servers, so a
-/// server never accepts a message for an earlier server of its name.
+/// The sender and the receiver of a consensus message. The address consists of IDs rather than names, so a member never
+/// accepts a message for an earlier member with the same name.
 @_documentation(visibility: internal)
 public struct ConsensusAddress: Equatable, Sendable {
     public var cluster: ClusterID
     public var sender: ServerUID
-    /// The server that the message is for.
+    /// The member that the message is for.
     public var target: ServerUID
 
     public init(cluster: ClusterID, sender: ServerUID, target: ServerUID) {
@@ -47,7 +47,7 @@ extension ConsensusMessage {
         }
     }
 
-    /// The highest length of a frame without entries.
+    /// The maximum size of a frame, excluding any entries.
     private static let frameByteCountMax = 128
 
     @inline(__always)
@@ -96,9 +96,9 @@ extension ConsensusMessage {
 
     /// Reads the body of a frame.
     ///
-    /// - Returns: `nil` if the frame's type is not that of a consensus message. `rest` is the unread end of the body:
-    ///   the encoded entries of an `appendEntries`, not checked yet, and in other messages fields that a newer version
-    ///   has added.
+    /// - Returns: `nil` if the frame is not a consensus message. `rest` is the unread end of the body. For
+    ///   `appendEntries`, `rest` contains the encoded entries, which have not been verified. For other messages, `rest`
+    ///   contains any fields that a newer version has added.
     public static func decode(
         _ type: FrameType, body: ByteBuffer
     ) throws(WireError) -> (message: ConsensusMessage, address: ConsensusAddress, rest: ByteBuffer)? {
@@ -107,7 +107,8 @@ extension ConsensusMessage {
         return try read(type, from: &rest).map { ($0.message, $0.address, rest) }
     }
 
-    /// The same in place: what is left in `body` is the rest.
+    /// Decodes a message like `decode(_:body:)`, but consumes the message from `body` and leaves the unread bytes
+    /// there.
     package static func read(
         _ type: FrameType, from body: inout ByteBuffer
     ) throws(WireError) -> (message: ConsensusMessage, address: ConsensusAddress)? {

@@ -1,9 +1,9 @@
 import NIOCore
 
-/// A message of Raft from one server of a cluster to another.
+/// A Raft message from one member of a cluster to another.
 ///
-/// An `appendEntries` does not hold its entries: the consensus core only knows their indexes and terms. Whoever encodes
-/// the frame appends their bytes.
+/// An `appendEntries` value does not contain its entries, because the consensus core knows only their indexes and
+/// terms. The caller of `encodeFrame` appends the encoded entries.
 @_documentation(visibility: internal)
 public enum ConsensusMessage: Equatable, Sendable {
     case appendEntries(AppendEntries)
@@ -47,7 +47,7 @@ public struct AppendEntries: Equatable, Sendable {
     public var lastIndex: LogIndex { previousIndex + count }
 }
 
-/// A follower's answer to `AppendEntries`.
+/// A follower's response to `AppendEntries`.
 @_documentation(visibility: internal)
 public struct AppendReply: Equatable, Sendable {
     public enum Outcome: Equatable, Sendable {
@@ -57,7 +57,7 @@ public struct AppendReply: Equatable, Sendable {
         /// follower's entries after it are known to differ or to be missing. `probeTerm` is the follower's term at
         /// `probe`. `lastIndex` is the end of the follower's log.
         case conflict(probe: LogIndex, probeTerm: Term, lastIndex: LogIndex)
-        /// The sender's term is over; `term` is a newer one.
+        /// The request's term is outdated. The reply's `term` is the follower's newer term.
         case stale
     }
 
@@ -71,8 +71,8 @@ public struct AppendReply: Equatable, Sendable {
     }
 }
 
-/// Tells followers the commit index when there is nothing else to send, so that they apply the last entries before a
-/// pause. It has no answer.
+/// Sends the commit index to a follower when the leader has no entries to send, so that the follower applies the last
+/// entries before the cluster becomes idle. The follower does not respond.
 @_documentation(visibility: internal)
 public struct CommitNotice: Equatable, Sendable {
     /// The leader's term.
@@ -86,7 +86,7 @@ public struct CommitNotice: Equatable, Sendable {
     }
 }
 
-/// Asks for a vote, or in a pre-vote whether the receiver would give one (Ongaro 2014, section 9.6).
+/// Requests a vote or, in a pre-vote, asks whether the receiver would grant a vote (Ongaro 2014, section 9.6).
 @_documentation(visibility: internal)
 public struct VoteRequest: Equatable, Sendable {
     public enum Kind: UInt8, Sendable, CaseIterable {
@@ -94,13 +94,13 @@ public struct VoteRequest: Equatable, Sendable {
         case vote = 0
         /// Asks whether the receiver would vote for the sender in `term`. The receiver changes nothing.
         case preVote = 1
-        /// Asks for a vote in a leadership transfer, started by the leader of `term - 1`. The receiver must not refuse
-        /// because it still hears that leader.
+        /// Requests a vote in a leadership transfer that the leader of `term - 1` started. Being in contact with that
+        /// leader is not a reason for the receiver to reject the request.
         case transfer = 2
     }
 
     public var kind: Kind
-    /// The term in which the sender wants to lead.
+    /// The term for which the sender campaigns.
     public var term: Term
     /// The index of the last entry in the sender's log.
     public var lastIndex: LogIndex
@@ -115,7 +115,7 @@ public struct VoteRequest: Equatable, Sendable {
     }
 }
 
-/// The answer to `VoteRequest`.
+/// The response to `VoteRequest`.
 @_documentation(visibility: internal)
 public struct VoteReply: Equatable, Sendable {
     /// The kind of the request.
@@ -131,8 +131,8 @@ public struct VoteReply: Equatable, Sendable {
     }
 }
 
-/// Asks followers to confirm that the sender still leads, for consistent queries (read index: Ongaro 2014, section
-/// 6.4). The follower sends the same message back, with its own term if that is newer.
+/// Asks followers to confirm that the sender is still the leader, for consistent queries (read index: Ongaro 2014,
+/// section 6.4). A follower returns the same message, with its own term if that term is newer.
 @_documentation(visibility: internal)
 public struct ReadRound: Equatable, Sendable {
     /// The leader's term; in a reply, the follower's.
@@ -160,7 +160,7 @@ public struct ReadIndexRequest: Equatable, Sendable {
     }
 }
 
-/// The answer to `ReadIndexRequest`.
+/// The response to `ReadIndexRequest`.
 @_documentation(visibility: internal)
 public struct ReadIndexReply: Equatable, Sendable {
     /// The leader's term.
@@ -177,7 +177,7 @@ public struct ReadIndexReply: Equatable, Sendable {
     }
 }
 
-/// Asks a follower to start an election at once, since the leader transfers leadership to it (Ongaro 2014, section
+/// Asks a follower to start an election immediately, since the leader transfers leadership to it (Ongaro 2014, section
 /// 3.10).
 @_documentation(visibility: internal)
 public struct TimeoutNow: Equatable, Sendable {
@@ -187,7 +187,7 @@ public struct TimeoutNow: Equatable, Sendable {
     public init(term: Term) { self.term = term }
 }
 
-/// Tells a server that it was removed from the cluster, so that it stops campaigning.
+/// Tells a member that it was removed from the cluster, so that it stops campaigning.
 @_documentation(visibility: internal)
 public struct Removed: Equatable, Sendable {
     /// The sender's term.
@@ -202,9 +202,10 @@ public struct Removed: Equatable, Sendable {
     }
 }
 
-/// Offers a snapshot to a follower that needs entries which the leader's log does not have any more (Raft, section 7).
-/// The follower then reads the snapshot in chunks with `SnapshotRequest`. If its log already reaches further, it
-/// answers how far.
+/// Offers a snapshot to a follower that needs entries that the leader has compacted (Raft, section 7).
+///
+/// The follower then reads the snapshot in chunks with `SnapshotRequest`. A follower that has already committed the
+/// snapshot's index responds with its log position instead.
 @_documentation(visibility: internal)
 public struct InstallSnapshot: Equatable, Sendable {
     /// The leader's term.

@@ -1,11 +1,11 @@
 import NIOCore
 
-/// Asks another server of the cluster for committed entries that the sender can't read from its disk any more. Any
-/// server may answer, not only the leader: a committed entry is the same everywhere (Raft's state machine safety,
+/// Asks another member of the cluster for committed entries that the sender can't read from its disk any more. Any
+/// member may answer, not only the leader: a committed entry is the same everywhere (Raft's state machine safety,
 /// section 5.4.3).
 @_documentation(visibility: internal)
 public struct EntriesRequest: Equatable, Sendable {
-    /// The most indexes in a request.
+    /// The maximum number of indexes in a request.
     public static let maxCount = 1_024
 
     public var address: ConsensusAddress
@@ -18,14 +18,14 @@ public struct EntriesRequest: Equatable, Sendable {
     }
 }
 
-/// The answer to an `EntriesRequest`.
+/// The response to an `EntriesRequest`.
 @_documentation(visibility: internal)
 public struct EntriesReply: Equatable, Sendable {
     public var address: ConsensusAddress
     /// The first index of the request.
     public var first: LogIndex
-    /// The first of the requested entries, encoded with their checksums, back to back. Empty if the sender does not
-    /// have the very first one.
+    /// A prefix of the requested entries, encoded with their checksums and concatenated. The buffer is empty if the
+    /// sender does not have the first requested entry.
     public var entries: ByteBuffer
 
     public init(address: ConsensusAddress, first: LogIndex, entries: ByteBuffer) {

@@ -1,15 +1,16 @@
 import NIOCore
 
-/// How a node sees itself and its fleet.
+/// A node's report on its own health and on its view of the fleet.
 package struct NodeReport: Equatable, Sendable, WireCodable {
-    /// The nodes that it has not heard for `replace-after-seconds`.
+    /// The nodes that the sender has been unable to reach for `replace-after-seconds`.
     package var silent: [NodeID] = []
-    /// Whether it has no room, or a slow disk.
+    /// Whether the sender lacks memory or disk space, or has a slow disk.
     package var isTroubled = false
-    /// A hash of the nodes that must take part in a census; 0 while it can't take part.
+    /// A hash of the nodes that must take part in a census, or 0 while the sender cannot take part.
     package var electorate: UInt64 = 0
-    /// The catalogue that it leads, and the term.
+    /// The catalogue whose leader is on the sender, if any.
     package var catalogue: ClusterID?
+    /// The term of the catalogue's leader.
     package var term = Term.zero
 
     package init() {}
@@ -31,12 +32,12 @@ package struct NodeReport: Equatable, Sendable, WireCodable {
     }
 }
 
-/// A server without a leader. Its cluster may have moved to nodes that it does not know.
+/// A member that has no leader. The cluster may have moved to nodes that the member does not know.
 package struct Stray: Equatable, Sendable, WireCodable {
     package var cluster: ClusterID
     package var server: ServerUID
     package var term: Term
-    /// It is encoded after the list of strays.
+    /// The member's history ID, which is encoded separately, after the list of strays.
     package var history: HistoryID?
 
     package init(cluster: ClusterID, server: ServerUID, term: Term, history: HistoryID? = nil) {
@@ -57,13 +58,13 @@ package struct Stray: Equatable, Sendable, WireCodable {
     }
 }
 
-/// A cluster that counts on a node.
+/// A cluster that expects to have a member on a particular node.
 package struct Duty: Hashable, Sendable, WireCodable {
-    /// How many a node reports. So many fit into a frame with the longest names.
+    /// The maximum number of duties that a node reports. This many fit into a frame even with names of maximum length.
     package static let limit = 60_000
 
     package var cluster: ClusterName
-    /// Its member there; `nil` if the cluster is still to grow onto the node.
+    /// The cluster's member on the node, or `nil` if the member has yet to be added.
     package var member: ServerUID?
 
     package init(cluster: ClusterName, member: ServerUID?) {
@@ -81,13 +82,13 @@ package struct Duty: Hashable, Sendable, WireCodable {
     }
 }
 
-/// Some of the names that a node reports in a census.
+/// A page of the cluster names that a node reports in a census.
 package struct CensusPage: Equatable, Sendable, WireCodable {
     package var number: UInt32 = 0
     package var isLast = false
-    /// The catalogue whose copy has these rows; `nil` if they stand for the node's servers.
+    /// The catalogue whose local replica contains the rows, or `nil` if the rows describe the node's own members.
     package var catalogue: ClusterID?
-    /// The last entry of that copy.
+    /// The term and index of the last log entry of the catalogue replica.
     package var lastTerm = Term.zero
     package var lastIndex = LogIndex.zero
     package var rows: [Registration]

@@ -1,29 +1,32 @@
 import NIOCore
 
-/// What nodes with `Hello.healingFeature` tell each other. All have one frame type, and begin with a byte for their kind.
+/// A message between nodes that announce `Hello.healingFeature`. All cases share one frame type, and the first byte of
+/// the body identifies the case.
 package enum HealingMessage: Equatable, Sendable {
     /// Sent after connecting, and after each change.
     case report(NodeReport)
-    /// An operator has chosen this server as the leader of a term.
+    /// An operator has chosen this member as the leader of a term.
     case chosenLeader(ServerUID, Term)
-    /// Servers of the sender that have no leader. A leader answers with `removed` or `obsolete`, or not at all.
+    /// Members on the sender that have no leader. A leader answers with `removed` or `obsolete`, or not at all.
     case strays([Stray])
-    /// Servers of the receiver that their managed clusters no longer need.
+    /// Members on the receiver that their managed clusters no longer need.
     case obsolete([ServerUID])
-    /// Asks which clusters count on the sender's name.
+    /// Asks which clusters expect a member on a node with the sender's name.
     case dutyQuery(round: UInt64)
     case duties([Duty], round: UInt64)
-    /// Asks the receiver to promise a ballot, and for a page of its names.
+    /// Asks the receiver to record a ballot as promised, and to return a page of its cluster names.
     case censusQuery(Ballot, electorate: UInt64, page: UInt32)
     case censusPage(Ballot, CensusPage)
     /// Asks the leader of a catalogue to commit changes, and then to look names up.
     case catalogueRequest(ClusterID, CatalogueBatch, [ClusterName])
-    /// The clusters of each name; `nil` if the sender does not lead. The changes may be committed even then.
+    /// The clusters that are registered under each requested name, or `nil` if the sender is not the catalogue's
+    /// leader. The changes may have been committed even if the list is `nil`.
     case catalogueReply(CatalogueBatch.Stamp, [[ClusterID]]?)
-    /// Nodes of release 0.4 ignore this message.
+    /// Reports a member that lacks memory or disk space to its leader. Nodes of release 0.4 ignore this message.
     case starved(StarvationReport)
 
-    /// The type of their frames. It is no case of `FrameType`, since a new case would break the switches of programs.
+    /// The frame type. `FrameType` has no case for this number, because a new case would break exhaustive `switch`
+    /// statements in applications.
     package static let frameType: UInt8 = 56
 
     private var kind: UInt8 {
@@ -76,7 +79,7 @@ package enum HealingMessage: Equatable, Sendable {
         }
     }
 
-    /// Reads the body of a frame; `nil` for a kind of a later release.
+    /// Decodes the body of a frame, or returns `nil` if the body's kind is unknown to this release.
     package static func decode(_ body: ByteBuffer) throws(WireError) -> HealingMessage? {
         var reader = WireReader(body)
         let page = Limits.clustersPerPage

@@ -1,9 +1,10 @@
 import NIOCore
 
-/// A checksum of what a member has computed from a range of its log. The other members compare it with their own.
+/// A checksum of the results that a member computed from a range of its Raft log. Members compare their checksums to
+/// detect divergence.
 ///
-/// Members that run the same program and the same version of the state machine must have equal replies and equal
-/// states, since they apply the same entries.
+/// Members that run the same executable and state machine version must have equal replies and states, because they
+/// apply the same entries.
 @_documentation(visibility: internal)
 public struct MemberDigest: Equatable, Sendable {
     public enum Subject: UInt8, Sendable {
@@ -16,17 +17,17 @@ public struct MemberDigest: Equatable, Sendable {
     public var address: ConsensusAddress
     /// What the checksum covers.
     public var subject: Subject
-    /// The first and the last entry of the range. For a state, which depends on all earlier entries, both are the last
-    /// one.
+    /// The first entry of the range. For a state checksum, which depends on all earlier entries, `first` equals `last`.
     public var first: LogIndex
+    /// The last entry of the range.
     public var last: LogIndex
-    /// The term of the last entry. If it is the same at two members, so are their logs up to there. Zero in a message
-    /// that has no checksum, and only names `nextState`.
+    /// The term of the last entry. If two members have the same term at that index, their logs match up to the index.
+    /// The term is zero in a message that has no checksum and only announces `nextState`.
     public var term: Term
     /// The version of the state machine that was in use for the whole range.
     public var version: MachineVersion
     public var checksum: UInt32
-    /// Only from the leader: the index after which the members are to compare their states next; `nil` for none.
+    /// The index after which the members should next compare their states, if any. Only the leader sets this field.
     public var nextState: LogIndex?
 
     public init(

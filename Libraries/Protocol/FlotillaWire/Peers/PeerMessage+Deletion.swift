@@ -1,14 +1,14 @@
 import NIOCore
 
 extension PeerMessage {
-    /// A deleted cluster, and the log entry that ended it.
+    /// A deleted cluster, and the log entry that deleted the cluster.
     public struct DeletedCluster: Equatable, Sendable {
         public var cluster: ClusterID
         /// The index of that entry.
         public var index: LogIndex
         /// The term of that entry.
         public var term: Term
-        /// The history that the entry has ended. Only `clustersDeleted` carries it.
+        /// The history to which the deletion entry belongs. Only `clustersDeleted` transmits this field.
         package var history: HistoryID?
 
         public init(cluster: ClusterID, index: LogIndex, term: Term) {
@@ -41,11 +41,12 @@ extension PeerMessage.DeletedCluster: WireCodable {
 }
 
 extension PeerMessage {
-    /// A server that was excluded when another member of its cluster was made the only one (`ServerControl.shrink`).
+    /// A member that was excluded when `ServerControl.shrink` made another member, the survivor, the cluster's only
+    /// member.
     public struct LeftBehind: Equatable, Sendable, WireCodable {
         public var cluster: ClusterID
         public var server: ServerUID
-        /// The lowest 61 bits of the UID of that other member.
+        /// The lowest 61 bits of the survivor's member ID.
         public var survivor: UInt64
 
         public init(cluster: ClusterID, server: ServerUID, survivor: UInt64) {

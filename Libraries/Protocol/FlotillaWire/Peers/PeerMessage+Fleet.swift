@@ -1,24 +1,25 @@
 import NIOCore
 
-/// How willing a node is to lead clusters. Where there is a choice, the earlier case leads.
+/// A node's preference for hosting leaders. Clusters prefer a leader on the node with the lowest value.
 @_documentation(visibility: internal)
 public enum Willingness: UInt8, Sendable, CaseIterable, Comparable {
     case willing = 0
-    /// The node leads only where no other can, by its settings.
+    /// The node is configured to host a leader only if no other node can.
     case lastResort = 1
-    /// An operator has moved its leaders away, and is about to stop it.
+    /// An operator has moved the node's leaders to other nodes, and is about to stop the node.
     case drained = 2
 
     public static func < (left: Willingness, right: Willingness) -> Bool { left.rawValue < right.rawValue }
 }
 
 extension PeerMessage {
-    /// Rows of the sender's roster. It is the first frame after hello, with all rows, and follows each change.
+    /// Rows of the sender's roster. The first frame after the handshake contains all rows, and later frames report
+    /// changes.
     public struct RosterUpdate: Equatable, Sendable {
         public var roster: Roster
         /// How willing the sender is to lead.
         public var willingness: Willingness
-        /// Only in the first frame.
+        /// The sender's introduction, which is present only while the nodes are establishing the connection.
         public var introduction: Introduction?
 
         public init(roster: Roster, willingness: Willingness, introduction: Introduction? = nil) {
@@ -28,17 +29,17 @@ extension PeerMessage {
         }
     }
 
-    /// What decides, beside their rosters, whether two nodes connect that have never heard of each other.
+    /// The information that two unfamiliar nodes use, in addition to their rosters, to decide whether to connect.
     public struct Introduction: Equatable, Sendable {
-        /// Why the sender has this connection.
+        /// How the connection was opened, from the sender's point of view.
         public enum Reason: UInt8, Sendable, CaseIterable {
-            /// The other side has dialled.
+            /// The sender accepted a connection that the receiver opened.
             case accepted = 0
-            /// It has dialled a node of another name than the one that has answered.
+            /// The sender opened the connection, but expected a node with a name other than the receiver's.
             case dialledAnother = 1
-            /// It has dialled a node of the name that has answered.
+            /// The sender opened the connection, and expected a node with the receiver's name.
             case dialled = 2
-            /// The same, because an operator wants the two to meet.
+            /// Like `dialled`, but an operator requested the connection with `meetNode`.
             case meeting = 3
         }
 
@@ -58,9 +59,9 @@ extension PeerMessage {
     /// Asks whether the receiver holds a name for another cluster.
     public struct NameQuestion: Equatable, Sendable {
         public var name: ClusterName
-        /// The cluster for which the sender holds the name; `nil` if it only looks for one.
+        /// The cluster for which the sender holds the name, or `nil` for a simple lookup.
         public var cluster: ClusterID?
-        /// Whether that cluster has a majority, and is about to elect its first leader.
+        /// Whether the sender's member has won a pre-vote, so that its cluster is about to elect its first leader.
         public var isElecting: Bool
 
         public init(name: ClusterName, cluster: ClusterID? = nil, isElecting: Bool = false) {
@@ -70,12 +71,13 @@ extension PeerMessage {
         }
     }
 
-    /// How far a member is, as it tells its leader.
+    /// A member's report to its leader on how much of the log the member has applied.
     public struct ProgressReport: Equatable, Sendable {
         public var address: ConsensusAddress
-        /// The last entry that it has applied; `nil` if it applies nothing now.
+        /// The index of the last applied entry, or `nil` if the member is not currently applying entries.
         public var applied: LogIndex?
-        /// Whether it is connected to a quorum, and its node can store commands and has a disk that is fast enough.
+        /// Whether the member is fit to become leader: the member reaches a majority, and its node has capacity for
+        /// commands and a disk that is not slow.
         public var canLead: Bool
 
         public init(address: ConsensusAddress, applied: LogIndex?, canLead: Bool) {

@@ -1,15 +1,15 @@
 import NIOCore
 
 extension PeerMessage {
-    /// A page of the clusters that two nodes share, with the leader of each as one of the nodes knows it.
+    /// A page of the clusters that have members on both nodes, with each cluster's leader as known to the sender.
     public struct Leaderships: Equatable, Sendable {
         public struct Cluster: Equatable, Sendable {
             public var cluster: ClusterID
-            /// The sender's server of the cluster.
+            /// The sender's member of the cluster.
             public var server: ServerUID
-            /// That server's term.
+            /// That member's term.
             public var term: Term
-            /// The leader that this server follows, or the server itself if it leads.
+            /// The leader that this member follows, or the member itself if it is the leader.
             public var leader: ServerUID?
             package var history: HistoryID?
 
@@ -23,7 +23,8 @@ extension PeerMessage {
 
         /// Whether the receiver should send its own pages.
         public var wantsAnswer: Bool
-        /// Whether this is the last page. Until it has come, a cluster that is missing means nothing.
+        /// Whether this is the last page. The receiver must not consider a cluster missing before the last page
+        /// arrives.
         public var isLast: Bool
         public var clusters: [Cluster]
 

@@ -3,10 +3,11 @@ import NIOCore
 extension PeerMessage {
     /// A state machine that is registered at a node.
     public struct Machine: Equatable, Sendable {
-        /// The name under which clusters know it.
+        /// The name under which the state machine is registered on the nodes.
         public var name: String
-        /// The lowest and the highest version that the node can run.
+        /// The lowest version that the node can run.
         public var lowest: MachineVersion
+        /// The highest version that the node can run.
         public var highest: MachineVersion
 
         public init(name: String, lowest: MachineVersion, highest: MachineVersion) {

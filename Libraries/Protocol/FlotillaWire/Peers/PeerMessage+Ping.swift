@@ -3,30 +3,31 @@ import NIOCore
 extension PeerMessage {
     /// The body of a ping and of a pong.
     ///
-    /// The digest lets two nodes notice that they disagree about the leaders of the clusters they share. It is a sum,
-    /// so the order does not matter, and a change costs one subtraction and one addition.
+    /// The digest lets two nodes detect that they disagree about the leaders of their shared clusters. The digest is a
+    /// sum, so the order of the clusters does not matter, and an update costs one subtraction and one addition.
     public struct Ping: Equatable, Sendable {
         /// A number that the pong repeats.
         public var sequence: UInt64
-        /// The sum, with wrap-around, of a hash of each shared cluster's identity, term and leader.
+        /// The sum, with wrap-around, of a hash of each shared cluster's ID, term and leader.
         public var digest: UInt64
         /// How many clusters are in the sum.
         public var count: UInt32
-        /// The newest durable batch of the sender's write-ahead log. The number never falls: a node that sends a lower
-        /// one after a restart has lost part of its log, and with it votes and acknowledgements.
+        /// The number of the newest durable batch in the sender's write-ahead log. The number never decreases. A node
+        /// that reports a lower number after a restart has lost part of its log, including votes and acknowledgements.
         public var lastBatch: UInt64
-        /// Whether the sender has no room for commands, so that other nodes should lead. `nil` from a node of an older
-        /// release, which does not know the frame types added with this field either.
+        /// Whether the sender lacks the capacity for commands, so that other nodes should host the leaders. The value
+        /// is `nil` from an older node, which also does not support the frame types that were added with this field.
         public var isFull: Bool?
-        /// The sender's wall clock, in nanoseconds since 1970. After the clock has jumped, the old time is continued
-        /// until the new one has lasted for ten seconds. `nil` from a node of an older release. Only sent together with
-        /// `isFull`.
+        /// The sender's wall clock in nanoseconds since 1970, or `nil` from an older node. After a clock jump, the
+        /// sender extrapolates the old time until the new time has persisted for ten seconds. The field is sent only
+        /// together with `isFull`.
         public var wallClock: UInt64?
-        /// Identifies the sender's program by a checksum. `nil` until the sender has computed it, and from a node of an
-        /// older release, which does not know the frame types added with this field either. Only sent together with
-        /// `wallClock`.
+        /// A checksum that identifies the sender's executable. The value is `nil` until the sender has computed the
+        /// checksum. The value is also `nil` from an older node, which does not support the frame types that were added
+        /// with this field. The field is sent only together with `wallClock`.
         public var program: UInt64?
-        /// How much the sender's clusters may grow. It follows `program`, for which 0 then means `nil`.
+        /// The sender's free memory and disk space. This field follows `program` on the wire, so a `nil` program is
+        /// encoded as 0 when this field is present.
         package var room = Room()
 
         public init(

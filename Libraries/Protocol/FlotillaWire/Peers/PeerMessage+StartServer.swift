@@ -3,19 +3,20 @@ import NIOCore
 extension PeerMessage {
     /// Asks a node to host one member of a cluster.
     public struct StartServer: Equatable, Sendable {
-        /// A member that joins a cluster after its start.
+        /// A member that joins an existing cluster.
         public struct Joining: Equatable, Sendable {
             public var member: Member
-            /// The term of the leader that sends the request, or zero if another member sends it because no leader can
-            /// be elected without this one.
+            /// The term of the leader that sends the request. The term is zero if another member sends the request
+            /// because no leader can be elected without the joining member.
             ///
-            /// If the receiver already hosts a server of the cluster, the new member replaces it only if that server's
-            /// term is not later, or if it knows that it was removed.
+            /// If the receiver already hosts a member of the cluster, the new member replaces the existing member only
+            /// if the existing member has no later term, or knows that it was removed.
             public var term: Term
-            /// The sender's history. This and the following fields are only sent together with `createdAt`.
+            /// The sender's history ID. This field and the following fields are sent only together with `createdAt`.
             package var history: HistoryID?
-            /// What the member will need once it has caught up, and whether that may come from the receiver's reserve.
+            /// The memory and disk space that the member will need once it has caught up.
             package var size = MemberSize.zero
+            /// Whether the member may use the receiver's reserve of memory and disk space.
             package var mayUseReserve = true
 
             public init(member: Member, term: Term) {
@@ -26,16 +27,17 @@ extension PeerMessage {
 
         public var cluster: ClusterID
         public var name: ClusterName
-        /// The name of its state machine, as registered at the nodes.
+        /// The name under which the cluster's state machine is registered on the nodes.
         public var machine: String
         /// The encoded configuration of the state machine.
         public var machineConfiguration: ByteBuffer
-        /// The members at index 0. The receiver finds itself there by the identity of its node, unless it joins later.
+        /// The cluster's initial members. Unless `joining` is set, the receiver finds its own member in this
+        /// configuration by node ID.
         public var initial: ClusterConfiguration
-        /// The receiver's member, if it is not one of those at index 0.
+        /// The receiver's member, if that member is not one of the initial members.
         public var joining: Joining?
-        /// When the sender's own server was made, in nanoseconds since 1970; the highest number while the cluster is
-        /// being started. `nil` from a node of an older release.
+        /// The creation time of the sender's own member in nanoseconds since 1970, or `UInt64.max` while the cluster is
+        /// being created. The value is `nil` from a node of release 0.1.
         public var createdAt: UInt64?
 
         public init(
@@ -52,10 +54,10 @@ extension PeerMessage {
         }
     }
 
-    /// The answer to a `StartServer` request.
+    /// The response to a `StartServer` request.
     public struct StartServerReply: Equatable, Sendable {
         public var cluster: ClusterID
-        /// Why the server was not started; `nil` if it is running and its start is durable.
+        /// Why the member was not started; `nil` if it is running and its start is durable.
         public var refusal: FlotillaError?
 
         public init(cluster: ClusterID, refusal: FlotillaError?) {

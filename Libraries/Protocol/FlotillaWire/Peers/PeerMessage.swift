@@ -1,68 +1,70 @@
 import NIOCore
 
-/// A message from one node to another, about the nodes themselves or about their servers as a whole.
+/// A message between two nodes, about the nodes themselves or the members that they host.
 @_documentation(visibility: internal)
 public enum PeerMessage: Equatable, Sendable {
-    /// Asks for a sign of life, and tells a digest of the leaders that the sender knows.
+    /// Checks that the receiver is up, and carries a digest of the leaders that the sender knows.
     case ping(Ping)
-    /// The answer to a ping, with the digest of the node that answers.
+    /// The response to a ping, with the responding node's digest.
     case pong(Ping)
     /// The leaders of the clusters that both nodes share, as the sender knows them.
     case leaderships(Leaderships)
-    /// These servers of the sender have stopped; the sender itself goes on.
+    /// These members on the sender have stopped, although the node is still running.
     case serverStopped([ServerUID])
     /// The sender is stopping.
     case goodbye
     /// Asks the receiver to host a member of a cluster.
     case startServer(StartServer)
-    /// The answer to `startServer`, with the same correlation.
+    /// The response to `startServer`, with the same correlation ID.
     case startServerReply(StartServerReply)
-    /// Deletes the receiver's server of a cluster that could not be formed. The receiver ignores it if the server's log
-    /// has a command.
+    /// Asks the receiver to delete its member of a cluster whose creation was abandoned. The receiver ignores the
+    /// message if the member's log contains a command.
     case deleteServer(ClusterID)
-    /// The answer to a consensus message for a server that the sender of this answer does not host.
+    /// The response to a consensus message for a member that the responding node does not host.
     case unknownServer(ServerUID, ClusterID)
     /// These clusters were deleted.
     case clustersDeleted([DeletedCluster])
-    /// The sender has no data of these clusters any more, and will never host them again. It answers `clustersDeleted`.
+    /// Acknowledges `clustersDeleted`. The sender has either deleted all data of these clusters or rejected their
+    /// deletion.
     case deletionsHeard([ClusterID])
-    /// The state machines that are registered at the sender, and the versions that clusters may run as far as it knows.
+    /// The state machines that are registered on the sender, and the approved versions that the sender knows.
     case machines([Machine], approved: [Approval] = [])
-    /// A command that the auxiliary part of a member on the sender wants appended. The server is the receiver's, which
-    /// the sender takes for the leader. There is no answer.
+    /// A command that the auxiliary state of a member on the sender wants to append. The member ID identifies the
+    /// receiver's member, which the sender believes to be the leader. There is no response.
     case forwardedCommand(ServerUID, ClusterID, ByteBuffer)
-    /// These servers of the sender are corrupt. They never vote or acknowledge entries again.
+    /// These members on the sender are corrupt. They never vote or acknowledge entries again.
     case serversLost([ServerUID])
-    /// These servers of the receiver were excluded when the sender's member was made the only one of its cluster. They
-    /// must never vote or lead again.
+    /// These members were excluded when `server shrink` made another member the only member of their cluster. They must
+    /// never vote or become leader again.
     case leftBehind([LeftBehind])
-    /// Addresses of nodes that the sender is connected to. The receiver may connect there, but trusts an address only
-    /// once the node there has said hello.
+    /// The addresses of the nodes to which the sender is connected. The receiver may connect to an address, but trusts
+    /// the address only after a handshake confirms the node's ID.
     case addresses([Place])
-    /// Nodes that, as the sender sees it, came back with empty data directories while clusters still have members
-    /// there.
+    /// Nodes that the sender has seen return with an empty data directory, although clusters still expect members on
+    /// those nodes.
     case emptyNodes([NodeName])
-    /// Asks a server of the receiver for a chunk of a snapshot.
+    /// Asks a member on the receiver for a chunk of a snapshot.
     case snapshotRequest(SnapshotRequest)
-    /// The answer to `snapshotRequest`.
+    /// The response to `snapshotRequest`.
     case snapshotPart(SnapshotPart)
-    /// Asks a server of the receiver for committed entries.
+    /// Asks a member on the receiver for committed entries.
     case entriesRequest(EntriesRequest)
-    /// The answer to `entriesRequest`.
+    /// The response to `entriesRequest`.
     case entriesReply(EntriesReply)
-    /// A checksum of what a server of the sender has computed, for the other members to compare.
+    /// A checksum of what a member on the sender has computed, for the other members to compare.
     case memberDigest(MemberDigest)
-    /// A damaged server asks its leader to replace it.
+    /// A damaged member asks its leader to replace it.
     case replacement(Replacement)
-    /// A leader asks a member how far it is.
+    /// A leader asks a member how much of the log the member has applied.
     case progressQuery(ConsensusAddress)
-    /// The answer to `progressQuery`.
+    /// The response to `progressQuery`.
     case progressReport(ProgressReport)
     /// Rows of the sender's roster.
     case roster(RosterUpdate)
-    /// Asks which of some names the receiver holds.
+    /// Asks which of the given cluster names the receiver holds.
     case whoHas([NameQuestion])
-    /// The answer to `whoHas`, with the same correlation: one server for each name that the sender holds for another cluster.
+    /// The response to `whoHas`, with the same correlation ID: one member for each name that the sender holds for
+    /// another cluster.
     case nameHolders([ServerSummary])
 
     public var frameType: FrameType {
@@ -155,7 +157,7 @@ public enum PeerMessage: Equatable, Sendable {
         }
     }
 
-    /// Reads the body of a frame; `nil` if its type is not one of these.
+    /// Decodes the body of a frame, or returns `nil` if the frame type does not belong to this enumeration.
     public static func decode(_ type: FrameType, body: ByteBuffer) throws(WireError) -> PeerMessage? {
         var reader = WireReader(body)
         switch type {

@@ -1,11 +1,13 @@
 import NIOCore
 
-/// A server whose state is wrong for good, but whose log and vote are still right, asks its leader to replace it. It votes
-/// until that change is committed.
+/// A member's request that its leader replace it, because the member's state is permanently unusable.
+///
+/// The member's log and vote are still valid, so the member keeps voting until the replacement is committed.
 @_documentation(visibility: internal)
 public struct Replacement: Equatable, Sendable {
     public var address: ConsensusAddress
-    /// Whether this is the answer of a leader of release 0.2, which lets the server give up its vote. It is ignored.
+    /// Whether the message is a response from a leader of release 0.2, which permits the member to give up its vote.
+    /// Current nodes ignore such a response.
     public var isGranted: Bool
 
     public init(address: ConsensusAddress, isGranted: Bool) {

@@ -1,18 +1,20 @@
 import NIOCore
 
-/// How much the clusters on a node may grow. Pings carry it, so that a leader can refuse what a follower has no room for.
+/// The memory and disk space that are available to the clusters on a node.
+///
+/// Pings carry these values, so that a leader can reject commands for which a follower has no capacity.
 package struct Room: Equatable, Sendable {
-    /// The room in memory or on disk.
+    /// The available capacity of one resource, either memory or disk space.
     package struct Space: Equatable, Sendable {
         /// The bytes that any cluster may add.
         package var freeBytes: Int
-        /// The same with the reserve, which is for small clusters and new members.
+        /// The bytes that may be added including the reserve, which is for small clusters and new members.
         package var bytesWithReserve: Int
-        /// A cluster is small up to this size.
+        /// The size up to which a cluster is considered small.
         package var smallBytes: Int
-        /// A cluster with more history than this should drop some; 0 while none should.
+        /// The history size above which a cluster should compact its history, or 0 if no cluster needs to compact.
         package var historyBytes = 0
-        /// Whether the node expects more room in a moment, so that clients should try again.
+        /// Whether the node expects to free capacity soon, so that clients should retry.
         package var isFreeing = false
 
         package init(freeBytes: Int, bytesWithReserve: Int, smallBytes: Int) {
@@ -22,8 +24,9 @@ package struct Room: Equatable, Sendable {
         }
     }
 
-    /// `nil` where the node has no limit, or does not report it.
+    /// The available memory, or `nil` if the node has no limit or does not report the value.
     package var memory: Space?
+    /// The available disk space, or `nil` if the node has no limit or does not report the value.
     package var disk: Space?
 
     package init() {}

@@ -4,11 +4,12 @@ import NIOCore
 /// same state.
 @_documentation(visibility: internal)
 public struct SnapshotName: Hashable, Comparable, Sendable, CustomStringConvertible {
-    /// The last entry that it covers.
+    /// The index of the last entry that the snapshot covers.
     public var index: LogIndex
-    /// The term of that entry.
+    /// The term of the last entry that the snapshot covers.
     public var term: Term
 
+    /// Creates a snapshot name from the index and term of the last entry that the snapshot covers.
     public init(index: LogIndex, term: Term) {
         self.index = index
         self.term = term
@@ -22,18 +23,19 @@ public struct SnapshotName: Hashable, Comparable, Sendable, CustomStringConverti
     public var description: String { "\(index) of term \(term)" }
 }
 
-/// A position in the stream of a snapshot: first the bytes of its file, then the live entries in order of their
-/// indexes.
+/// A position in a snapshot transfer, which consists of the snapshot file followed by the live entries in index order.
 @_documentation(visibility: internal)
 public enum SnapshotPosition: Equatable, Sendable {
     /// An offset in the file.
     case file(offset: UInt64)
-    /// After the live entry with this index; zero for the first one.
+    /// The position after the live entry with this index. Index zero selects the first live entry.
     case entries(after: LogIndex)
 }
 
-/// Asks another server of the cluster for a chunk of a snapshot. The receiver of a snapshot asks for one chunk after
-/// the other, so nothing arrives faster than it can write, and an interrupted transfer can be continued.
+/// Asks another member of the cluster for a chunk of a snapshot.
+///
+/// The receiver of a snapshot requests one chunk at a time. The requests limit how much data can arrive before the
+/// receiver has written it, and allow an interrupted transfer to resume.
 @_documentation(visibility: internal)
 public struct SnapshotRequest: Equatable, Sendable {
     public var address: ConsensusAddress
@@ -48,15 +50,16 @@ public struct SnapshotRequest: Equatable, Sendable {
     }
 }
 
-/// The answer to a `SnapshotRequest`.
+/// The response to a `SnapshotRequest`.
 @_documentation(visibility: internal)
 public struct SnapshotPart: Equatable, Sendable {
+    /// The content of a snapshot chunk.
     public enum Content: Equatable, Sendable {
-        /// Bytes of the file, and the length of the whole file. Empty only at its end.
+        /// A part of the snapshot file, and the length of the whole file. `bytes` is empty only at the end of the file.
         case file(bytes: ByteBuffer, length: UInt64)
         /// Encoded live entries with their checksums, in ascending order, and whether more follow.
         case entries(ByteBuffer, more: Bool)
-        /// The server does not have this snapshot (any more). There may be a newer one.
+        /// The member does not have the requested snapshot, but may have a newer snapshot.
         case gone
     }
 
@@ -64,6 +67,7 @@ public struct SnapshotPart: Equatable, Sendable {
     public var snapshot: SnapshotName
     /// Where the chunk begins, as in the request.
     public var position: SnapshotPosition
+    /// The chunk's data, or `gone` if the member does not have the snapshot.
     public var content: Content
 
     public init(
@@ -146,7 +150,7 @@ extension ConsensusAddress: WireCodable {
         self.init(cluster: try reader.identifier(), sender: try reader.identifier(), target: try reader.identifier())
     }
 
-    /// The address for the answer.
+    /// The address for the response, with sender and target swapped.
     public var reversed: ConsensusAddress { ConsensusAddress(cluster: cluster, sender: target, target: sender) }
 }
 

@@ -6,9 +6,10 @@ package struct StarvationReport: Equatable, Sendable, WireCodable {
     package let member: Stray
     /// The sender's progress. It is zero if applying entries does not help, because the sender cannot reclaim disk space.
     package let applied: LogIndex
-    /// The largest new member that would fit in place of the sender.
+    /// The size of the largest new member that would fit on the node in place of the sender.
     package let capacity: MemberSize
-    /// Data below this size fits beside the sender's files, so a replacement would not help.
+    /// If the leader's data is smaller than this size, the data fits beside the sender's existing files, so replacing
+    /// the sender would not help.
     package let spareDiskBytes: UInt64
 
     package init(member: Stray, applied: LogIndex, capacity: MemberSize, spareDiskBytes: UInt64) {

@@ -1,17 +1,20 @@
 import NIOCore
 
-/// The highest version of a state machine that clusters may run, where an operator decides about that
+/// The highest version of a state machine that clusters may run when upgrades require an operator's approval
 /// (`machine-upgrade: manual`).
 @_documentation(visibility: internal)
 public struct Approval: Equatable, Sendable {
-    /// The name of the state machine, as registered at the nodes.
+    /// The name under which the state machine is registered on the nodes.
     public var machine: String
     /// The highest version that clusters may run.
     public var version: MachineVersion
-    /// Whether no operator has approved it. A new node assumes that the versions of its own code are approved, until
-    /// another node tells it what is.
+    /// Whether the approval is assumed rather than given by an operator.
+    ///
+    /// A new node assumes that the versions in its own code are approved, until another node reports the actual
+    /// approvals.
     public var isAssumed: Bool
 
+    /// Creates an approval of the versions of `machine` up to and including `version`.
     public init(machine: String, version: MachineVersion, isAssumed: Bool = false) {
         self.machine = machine
         self.version = version

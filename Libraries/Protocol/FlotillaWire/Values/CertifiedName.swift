@@ -1,16 +1,16 @@
-/// Whom a certificate names.
+/// The node or client that a certificate identifies.
 ///
-/// It stands there as a URI, and not as an address, so that whoever has the certificate may move: `flotilla:node/n1`,
-/// `flotilla:client/app`.
+/// The certificate contains the name as a URI, such as `flotilla:node/n1` or `flotilla:client/app`. The URI has no
+/// network address, so the certificate remains valid when its owner moves to another host.
 @_documentation(visibility: internal)
 public enum CertifiedName: Hashable, Sendable, CustomStringConvertible {
     case node(NodeName)
     case client(ClientName)
 
-    /// What the URI begins with.
+    /// The scheme of the URI, including the colon.
     public static let scheme = "flotilla:"
 
-    /// Reads `node/n1` or `client/app`, with the name percent-encoded.
+    /// Parses a string such as `node/n1` or `client/app`, in which the name is percent-encoded.
     public init(_ text: String) throws(NameError) {
         let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
         guard parts.count == 2, let role = Role(rawValue: String(parts[0])) else {
@@ -25,15 +25,13 @@ public enum CertifiedName: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// Reads what a certificate has.
-    ///
-    /// - Returns: `nil` when the URI has another scheme.
+    /// Parses a URI from a certificate, or returns `nil` if the URI has a different scheme.
     public init?(uri: String) throws(NameError) {
         guard uri.hasPrefix(Self.scheme) else { return nil }
         try self.init(String(uri.dropFirst(Self.scheme.count)))
     }
 
-    /// How the name stands in a certificate.
+    /// The URI that represents this name in a certificate.
     public var uri: String { Self.scheme + description }
 
     /// `node/n1` or `client/app`, with the name percent-encoded.
@@ -47,13 +45,13 @@ public enum CertifiedName: Hashable, Sendable, CustomStringConvertible {
         }
     }
 
-    /// What a certificate may name.
+    /// The kind of owner that a certificate identifies.
     public enum Role: String, CaseIterable, Sendable {
         case node
         case client
     }
 
-    /// Whether it is a node or a client.
+    /// Whether the name belongs to a node or to a client.
     public var role: Role {
         switch self {
         case .node: .node

@@ -1,7 +1,7 @@
-/// Majorities count *seats*. Each voter has one, except during a move: then the old and the new member share a seat, which
-/// counts only if both agree. That is joint consensus for one pair of members.
+/// A majority is counted in *seats*. Each voter has its own seat, except that the old and the new member of a move
+/// share a seat, which counts only if both members agree. This rule is joint consensus for one pair of members.
 extension ClusterConfiguration {
-    /// The two voters that share a seat.
+    /// The move whose two voters share a seat, or `nil` if every voter has its own seat.
     package var sharedSeat: Move? {
         guard let move, formatLevel >= .healing, isVoter(move.old), isVoter(move.new) else { return nil }
         return move
@@ -16,7 +16,7 @@ extension ClusterConfiguration {
         return 2 * (agreeing.count - min(sharing, 1)) > seats
     }
 
-    /// The configuration after the removal of a member. That ends its move.
+    /// Returns the configuration without the given member, and without any move that involves the member.
     package func removing(_ uid: ServerUID) -> ClusterConfiguration {
         var rest = self
         rest.members.removeAll { $0.uid == uid }

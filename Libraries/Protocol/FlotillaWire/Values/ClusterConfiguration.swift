@@ -2,26 +2,28 @@ import NIOCore
 
 /// The role of a member in its cluster.
 public enum MemberRole: Equatable, Hashable, Sendable {
-    /// Votes, and counts for majorities.
+    /// A member that votes in elections and counts towards the majority that commits an entry.
     case voter
-    /// Receives the log, but has no vote and does not count for majorities (a learner).
+    /// A member that replicates the log, but does not vote or count towards a majority. Also called a learner.
     case nonVoter
-    /// A non-voter that the leader makes a voter once its log has reached the target.
+    /// A non-voter that the leader promotes to a voter once the member's log has reached the index `target`.
     case promotable(target: LogIndex)
 }
 
-/// One member of a cluster: its identities, and where it is reached.
+/// A member of a cluster, which is the cluster's replica on one node.
 public struct Member: Hashable, Sendable {
-    /// Its name, and its node's.
+    /// The member's full name, written `name@node`.
     public var id: ServerID
-    /// The identity of its storage. Another server of the same name has another one.
+    /// The member's unique ID. A later member with the same name has a different ID.
     public var uid: ServerUID
-    /// The identity of the node that hosts it.
+    /// The ID of the node that hosts the member.
     public var nodeID: NodeID
-    /// The address of that node when the configuration was made.
+    /// The address that the member's node had when the configuration was created.
     public var address: NodeAddress
+    /// Whether the member is a voter, a non-voter, or a non-voter that awaits promotion.
     public var role: MemberRole
 
+    /// Creates a description of a member. Creating the value does not add the member to a cluster.
     public init(id: ServerID, uid: ServerUID, nodeID: NodeID, address: NodeAddress, role: MemberRole = .voter) {
         self.id = id
         self.uid = uid
@@ -30,51 +32,64 @@ public struct Member: Hashable, Sendable {
         self.role = role
     }
 
+    /// Whether the member's role is ``MemberRole/voter``.
     public var isVoter: Bool { role == .voter }
 
-    /// Whether this is a learner that is to become a voter.
+    /// Whether the member is a non-voter that awaits promotion.
     package var isPromotable: Bool { if case .promotable = role { true } else { false } }
 }
 
-/// The members of a cluster, from some index of its log on, in the order in which they were added.
+/// The membership of a cluster.
+///
+/// A configuration is stored in the cluster's Raft log, and applies from its log entry until the next configuration.
 public struct ClusterConfiguration: Hashable, Sendable {
-    /// A member that is being replaced by one on another node.
+    /// The replacement of a member by a new member on another node.
     public struct Move: Hashable, Sendable {
-        /// The member that leaves once the new one works.
+        /// The member that is removed once the new member has caught up.
         public var old: ServerUID
-        /// The member that takes its place.
+        /// The member that replaces the old member.
         public var new: ServerUID
 
+        /// Creates a description of a move from the IDs of its two members.
         public init(old: ServerUID, new: ServerUID) {
             self.old = old
             self.new = new
         }
 
-        /// Whether a server is the old or the new member.
+        /// Returns whether `uid` is the ID of the old or the new member.
         public func involves(_ uid: ServerUID) -> Bool { uid == old || uid == new }
     }
 
+    /// All members, including non-voters, in the order in which they were added.
     public var members: [Member]
-    /// What the cluster's entries and snapshots may contain from here on.
+    /// The format level, which determines what the cluster's subsequent log entries and snapshots may contain.
     public var formatLevel = FormatLevel.original
-    /// The open move. Both of its servers are members. Needs `FormatLevel.moves`.
+    /// The move in progress, or `nil` if no member is being moved.
+    ///
+    /// Both members of the move are listed in ``members``. Moves require ``FormatLevel/moves``.
     public var move: Move?
-    /// `nil` below `FormatLevel.healing`, and for the private store of one node. Such a cluster counts as pinned.
+    /// The cluster's target number of voters, and whether the fleet manages the members automatically.
+    ///
+    /// The value is `nil` below ``FormatLevel/healing``, and for the private store of a single node. A cluster without
+    /// an intent is treated as pinned to its nodes.
     public var intent: Intent?
-    /// `nil` below `FormatLevel.histories`, and for a cluster that was never shrunk.
+    /// The ID of the history that the latest `server shrink` started. The value is `nil` below `FormatLevel.histories`,
+    /// and if the cluster was never shrunk.
     package var history: HistoryID?
 
+    /// Creates a configuration with the original format level, and without a move or an intent.
     public init(members: [Member]) { self.members = members }
 
-    /// How many members the cluster is meant to have: the two of an open move count as one.
+    /// The number of members, counting the old and the new member of a move as one member.
     public var size: Int { members.count - (move == nil ? 0 : 1) }
 
+    /// The members that vote.
     public var voters: [Member] { members.filter(\.isVoter) }
 
-    /// The member whose storage has this identity.
+    /// Returns the member with the given ID, or `nil` if the configuration has no such member.
     public func member(_ uid: ServerUID) -> Member? { members.first { $0.uid == uid } }
 
-    /// Whether the storage with this identity belongs to a voter.
+    /// Returns whether the configuration has a voter with the given ID.
     public func isVoter(_ uid: ServerUID) -> Bool { member(uid)?.isVoter ?? false }
 }
 
@@ -117,8 +132,9 @@ extension MemberRole: WireCodable {
     }
 }
 
-/// `encode(into:)` and `init(from:)` cover only the members, as releases 0.1 and 0.2 expect them in the middle of a message.
-/// Level, move, intent and history are additions, which stand at the end of whatever holds the configuration.
+/// `encode(into:)` and `init(from:)` cover only the members, because releases 0.1 and 0.2 expect that layout in the
+/// middle of a message. The format level, move, intent and history ID are called the *additions*, and are encoded at
+/// the end of the enclosing message or entry.
 extension ClusterConfiguration: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         buffer.writeList(members) { $1.encode(into: &$0) }
@@ -136,19 +152,19 @@ extension ClusterConfiguration: WireCodable {
 }
 
 extension ClusterConfiguration {
-    /// Reads a configuration that nothing follows, such as the body of an entry.
+    /// Reads the members and the additions. No other field may follow the configuration, as in the body of an entry.
     package init(whole reader: inout WireReader) throws(WireError) {
         try self.init(from: &reader)
         try readAdditions(from: &reader)
     }
 
-    /// Writes a configuration that nothing follows, such as the body of an entry.
+    /// Writes the members and the additions. No other field may follow the configuration, as in the body of an entry.
     package func encodeWhole(into buffer: inout ByteBuffer) {
         encode(into: &buffer)
         encodeAdditions(into: &buffer)
     }
 
-    /// Writes level, move, intent and history; nothing at the original level.
+    /// Writes the format level, move, intent and history ID. Writes nothing at the original format level.
     package func encodeAdditions(into buffer: inout ByteBuffer) {
         guard formatLevel > .original else { return }
         buffer.writeBool(true)
@@ -162,7 +178,7 @@ extension ClusterConfiguration {
         buffer.writeHistories([history])
     }
 
-    /// Reads level, move, intent and history, if they are there.
+    /// Reads the format level, move, intent and history ID, if they are present.
     package mutating func readAdditions(from reader: inout WireReader) throws(WireError) {
         guard reader.hasAddedFields() else { return }
         formatLevel = FormatLevel(try reader.integer())

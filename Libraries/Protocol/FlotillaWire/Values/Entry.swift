@@ -3,13 +3,14 @@
 public enum EntryKind: UInt8, Sendable, CaseIterable {
     /// A command for the state machine, after a `CommandPrefix`.
     case command = 1
-    /// The first entry of a leader's term. Its body is the version of the state machine that is effective from here on.
+    /// The first entry of a leader's term, an upgrade of the state machine, or a probe before a membership change. The
+    /// body contains the state machine version that applies from this entry.
     case noop = 2
-    /// The members of the cluster from here on.
+    /// A new membership of the cluster, which applies from this entry.
     case configuration = 3
     /// Registers a client session.
     case sessionRegister = 4
-    /// Ends the sessions that it names.
+    /// Ends the sessions that are listed in the body.
     case sessionExpire = 5
     /// Tells the state machine that a client session which it monitors has ended.
     case down = 6
@@ -19,16 +20,16 @@ public enum EntryKind: UInt8, Sendable, CaseIterable {
     case nodeDown = 8
     /// Tells the state machine that one of its timers has fired.
     case timeout = 9
-    /// Ends the cluster, which is being deleted. Nothing after it is applied.
+    /// Deletes the cluster. No later entry is applied.
     case endOfLife = 10
 }
 
-/// The fixed start of an encoded entry: 40 bytes, little-endian.
+/// The header of an encoded log entry: 40 bytes, little-endian.
 ///
 /// | offset | bytes | field |
 /// | --- | --- | --- |
 /// | 0 | 1 | kind |
-/// | 1 | 1 | flags, 0 so far |
+/// | 1 | 1 | flags, currently 0 |
 /// | 2 | 2 | mark of a checked command, or 0 |
 /// | 4 | 4 | length of the body |
 /// | 8 | 8 | index |
@@ -37,23 +38,24 @@ public enum EntryKind: UInt8, Sendable, CaseIterable {
 /// | 32 | 4 | CRC32C of the body |
 /// | 36 | 4 | CRC32C of bytes 0 to 35 |
 ///
-/// The body has its own checksum, so an entry with a damaged body can still be identified (by index, term and body
-/// checksum), and repaired from another member.
+/// The body has a separate checksum, so an entry with a corrupted body can still be identified (by index, term and body
+/// checksum) and repaired from another member.
 @_documentation(visibility: internal)
 public struct EntryHeader: Equatable, Sendable {
     public static let byteCount = 40
 
     public var kind: EntryKind
-    /// The checksum of the body in the upper half, and its length in the lower. The compiler keeps a struct in registers
-    /// only if it has at most six stored numbers.
+    /// The body's checksum in the upper 32 bits, and its length in the lower 32 bits. The fields are packed because the
+    /// compiler keeps a struct in registers only if the struct stores at most six numbers.
     @usableFromInline var body: UInt64
     public var index: LogIndex
-    /// The term of the leader that appended it.
+    /// The term of the leader that appended the entry.
     public var term: Term
-    /// The leader's clock at that time, in nanoseconds since 1970. Never lower than in the entry before.
+    /// The time at which the leader appended the entry, in nanoseconds since 1970. The time is never earlier than the
+    /// time of the preceding entry.
     public var time: UInt64
-    /// Says that the leader could read the command, and at which version of the machine; 0 if it has not checked that.
-    /// Releases before 0.3 ignore it.
+    /// Records that the leader successfully decoded the command, and with which state machine version. The value is 0
+    /// if the leader did not check the command. Releases before 0.3 ignore the field.
     public var mark: UInt16 = 0
 
     /// The length of the body.
@@ -69,7 +71,7 @@ public struct EntryHeader: Equatable, Sendable {
         set { body = UInt64(newValue) << 32 | UInt64(bodyLength) }
     }
 
-    /// The mark of a command that was checked at a version.
+    /// Returns the mark for a command that the leader decoded with the given state machine version.
     @inlinable
     public static func mark(checkedAt version: MachineVersion) -> UInt16 {
         UInt16(truncatingIfNeeded: version.rawValue % UInt32(UInt16.max)) + 1
@@ -90,7 +92,7 @@ public struct EntryHeader: Equatable, Sendable {
     @inlinable
     public var entryLength: Int { Self.byteCount + Int(bodyLength) }
 
-    /// Writes the 40 bytes to `base`, which must have room for them.
+    /// Writes the encoded header to `base`, which must point to at least 40 writable bytes.
     @inlinable
     public func store(to base: UnsafeMutableRawPointer) {
         base.storeBytes(of: (UInt32(kind.rawValue) | UInt32(mark) << 16).littleEndian, as: UInt32.self)
@@ -109,13 +111,13 @@ public struct EntryHeader: Equatable, Sendable {
         case truncated
         /// The header's checksum does not match.
         case headerChecksum
-        /// The checksum is right, but this version does not know the kind.
+        /// The header's checksum matches, but this release does not know the entry kind.
         case unknownKind(UInt8)
-        /// The header is right but the body's checksum does not match.
+        /// The header is valid, but the body's checksum does not match.
         case bodyChecksum
     }
 
-    /// Reads a header and checks its checksum, not that of the body.
+    /// Reads a header and verifies the header's checksum. The body is not verified.
     @inlinable
     public static func load(from bytes: UnsafeRawBufferPointer) throws(Damage) -> EntryHeader {
         guard bytes.count >= byteCount, let base = bytes.baseAddress else { throw .truncated }
@@ -125,7 +127,7 @@ public struct EntryHeader: Equatable, Sendable {
         return header
     }
 
-    /// Reads a header whose checksum was verified before. `nil` if the kind is unknown.
+    /// Reads a header whose checksum has already been verified. Returns `nil` if the entry kind is unknown.
     @inlinable
     public static func loadTrusted(from base: UnsafeRawPointer) -> EntryHeader? {
         guard let kind = EntryKind(rawValue: base.load(as: UInt8.self)) else { return nil }

@@ -1,6 +1,6 @@
-/// Which errors are worth another attempt.
+/// Classifies errors for the client's retry loops.
 extension FlotillaError {
-    /// Whether the cluster is between leaders, or has too much to do.
+    /// Whether the cluster is changing leaders or is temporarily overloaded.
     private var isPause: Bool { code == .notLeader || code == .noLeader || code == .transferring || code == .busy }
 
     /// Whether a command with this error was not applied and never will be, and may succeed elsewhere or later.
@@ -8,13 +8,14 @@ extension FlotillaError {
         isPause || code == .unknownServer || code == .overwritten || code == .shuttingDown
     }
 
-    /// Whether a request that can be repeated without harm may succeed at another node, within its deadline.
+    /// Whether an idempotent request may still succeed on another node before its deadline.
     package var isWorthRetrying: Bool { isPause || [.unknownServer, .unreachable, .outcomeUnknown].contains(code) }
 
-    /// Whether nobody has answered a call. The same server may do so later.
+    /// Whether the call failed because no member was available to respond. The same member may respond later.
     package var isOutage: Bool { isPause || [.unreachable, .outcomeUnknown, .timeout, .shuttingDown].contains(code) }
 
-    /// Whether a loop without a deadline goes on, such as a watch or an election. It waits for an operator too.
+    /// Whether a loop without a deadline, such as a watch or an election, should keep retrying. Such a loop also
+    /// retries errors that only an operator can resolve.
     package var isWorthWaiting: Bool {
         switch code {
         case .unknownCluster, .deleted, .shuttingDown, .invalidArgument, .malformed, .unsupported, .forbidden,

@@ -1,117 +1,179 @@
 import NIOCore
 
-/// An error of a node, of a cluster or of the client library.
+/// An error reported by a node, a cluster or the client library.
 ///
-/// The `code` says what went wrong and, for a command, whether it was applied. New codes may be added: treat an unknown
-/// one as `internalError`.
+/// The error's `code` identifies the failure and, for a command, tells whether the command was applied. Later releases
+/// may add codes. Treat an unknown code as `internalError`.
 public struct FlotillaError: Error, Equatable, CustomStringConvertible {
-    /// What went wrong. For a command, the code also says whether it was applied, and whether it can be sent again:
+    /// The kind of failure that an error reports.
+    ///
+    /// For a command, the code also tells whether the command was applied, and whether you can send it again:
     ///
     /// | applied? | codes | send again? |
     /// | --- | --- | --- |
     /// | no | `notLeader`, `noLeader`, `transferring`, `busy`, `unknownServer`, `overwritten`, `shuttingDown` | yes |
     /// | no | `timeout`, `unreachable`, `unknownCluster` | yes |
-    /// | no | `tooLarge`, `malformed`, `deleted`, `forbidden`, `ambiguousName` | no, it would fail again |
-    /// | no | `noRoom` | after data was deleted |
+    /// | no | `invalidArgument`, `tooLarge`, `malformed`, `deleted`, `forbidden`, `ambiguousName` | no, it would fail again |
+    /// | no | `unsupported` | after an upgrade |
+    /// | no | `noRoom` | after freeing memory or disk space |
     /// | yes | `replyGone` | no |
-    /// | unknown | `outcomeUnknown`, `halted`, `sessionExpired`, `internalError` | if applying it twice does no harm |
+    /// | unknown | `outcomeUnknown`, `halted`, `sessionExpired`, `internalError` | only if applying it twice is harmless |
     ///
-    /// "No" means never: the command won't be applied later either. `FlotillaClient` sends the commands of the first
-    /// row again by itself until the deadline, so it throws these codes only when the time is up or the client was shut
-    /// down. A query changes nothing, so it can always be sent again.
+    /// A command that was not applied will not be applied later either. `FlotillaClient` automatically retries after
+    /// the errors in the first row, and throws them only when the deadline has passed or the client was shut down. A
+    /// query does not change the state, so retrying a query is always safe.
     public struct Code: Hashable, Sendable, CustomStringConvertible {
-        /// The code on the wire.
+        /// The number that represents the code in the wire protocol.
         public let rawValue: UInt16
-        /// The code with this number, known or not.
+        /// Creates a code from its number, which may be unknown to this release.
         public init(rawValue: UInt16) { self.rawValue = rawValue }
 
-        /// The request makes no sense. Nothing was done, and sending it again does not help.
+        /// The request is invalid.
+        ///
+        /// The request had no effect, and would fail again if retried.
         public static let invalidArgument = Code(rawValue: 1)
-        /// The node does not know this kind of request, for example because it runs an older release, or the cluster runs
-        /// a version of its state machine without this command. Nothing was done.
+        /// The node or the state machine does not support the request.
+        ///
+        /// For example, the node runs an older release, or the cluster runs a state machine version that lacks the
+        /// command. The request had no effect.
         public static let unsupported = Code(rawValue: 2)
-        /// A command, an answer or a frame is longer than a limit, which the message names. A command was not applied.
+        /// A command, an answer or a frame exceeds a size limit.
+        ///
+        /// The error message states the limit. A command that fails with this code was not applied.
         public static let tooLarge = Code(rawValue: 3)
-        /// The server is not the leader. The command or request was not carried out: send it to the leader.
+        /// The member that received the request is not the leader.
+        ///
+        /// The request had no effect. Send the request to the leader.
         public static let notLeader = Code(rawValue: 4)
-        /// No leader was known before the deadline. The command or request was not carried out: try again later.
+        /// No leader was found before the deadline.
+        ///
+        /// The request had no effect. Retry later.
         public static let noLeader = Code(rawValue: 5)
-        /// The server is handing its leadership over. The command or request was not carried out: try again in a
-        /// moment.
+        /// The leader is transferring leadership to another member.
+        ///
+        /// The request had no effect. Retry after a short delay.
         public static let transferring = Code(rawValue: 6)
-        /// The node has no room at the moment. The command or request was not carried out: try again after a pause.
+        /// The node is temporarily out of capacity.
+        ///
+        /// The request had no effect. Retry after a delay.
         public static let busy = Code(rawValue: 7)
-        /// The node does not host this server. The command or request was not carried out.
+        /// The node does not host the member to which the request was addressed.
+        ///
+        /// The request had no effect.
         public static let unknownServer = Code(rawValue: 8)
-        /// The node does not host a member of this cluster. If the client throws it, no node that it can reach does.
+        /// The node hosts no member of the cluster.
+        ///
+        /// When the client throws this error, none of the nodes that the client can reach hosts a member.
         public static let unknownCluster = Code(rawValue: 9)
-        /// Another cluster has this name.
+        /// Another cluster already has the requested name.
         public static let clusterExists = Code(rawValue: 10)
-        /// No majority of the members could be started. Those that were started are deleted again.
+        /// A cluster could not be created, because a majority of its members did not start or its name could not be
+        /// checked.
+        ///
+        /// The node deletes the members that did start. Members that are unreachable or have already voted may remain.
         public static let clusterNotFormed = Code(rawValue: 11)
-        /// The leader that had appended the command was replaced, and another leader's entry is committed in its place.
-        /// The command is never applied: send it again.
+        /// Leadership changed, and another leader's entry was committed at the command's log index.
+        ///
+        /// The command will never be applied, so you can send it again.
         public static let overwritten = Code(rawValue: 12)
-        /// The command or request may be carried out or not, now or later. Only the caller can decide whether to send
-        /// it again.
+        /// The request may have taken effect, may take effect later, or may never take effect.
+        ///
+        /// Only the application can decide whether a retry is safe.
         public static let outcomeUnknown = Code(rawValue: 13)
-        /// The deadline passed. A command was not applied. Another request may still be carried out: a cluster that was
-        /// being started, for example, is kept if a majority of its members runs.
+        /// The deadline passed.
+        ///
+        /// A command that fails with this code was not applied. An administrative request may still take effect. For
+        /// example, a deletion may still be committed, and a cluster that was being created is kept if a majority of
+        /// its members is running.
         public static let timeout = Code(rawValue: 14)
-        /// The state machine of this server has failed and applies nothing more. A command that was in the log may
-        /// still be applied once the machine works again: its outcome is unknown.
+        /// The member no longer applies commands, because its state machine has failed or the member is in the `lost`
+        /// state.
+        ///
+        /// The outcome of a command is unknown. A command that is already in the Raft log may still be applied once the
+        /// state machine works again.
         public static let halted = Code(rawValue: 15)
-        /// The server, or the target of a transfer, has no vote.
+        /// The target of a leadership transfer is not a voter.
         public static let nonVoter = Code(rawValue: 16)
-        /// The server is not a member of the cluster.
+        /// The member named in the request does not belong to the cluster.
         public static let unknownMember = Code(rawValue: 17)
-        /// The member did not catch up with the leader's log before the deadline.
+        /// A member did not catch up with the leader's log, or a node did not become ready, before the deadline.
+        ///
+        /// A leadership transfer also fails with this code if the target is down or does not take over in time.
         public static let notUpToDate = Code(rawValue: 18)
-        /// No state machine of this name is registered at the node.
+        /// No state machine with the requested name is registered on the node.
         public static let unknownMachine = Code(rawValue: 19)
-        /// The node is stopping, or the client was shut down. The command or request was not carried out: send it to
-        /// another node.
+        /// The node is stopping, or the client was shut down.
+        ///
+        /// The request had no effect. If the node is stopping, send the request to another node.
         public static let shuttingDown = Code(rawValue: 20)
-        /// No node, or not the one that was needed, could be reached. The command or request was not carried out.
+        /// No node could be reached, or a node that the request requires could not be reached.
+        ///
+        /// The request had no effect.
         public static let unreachable = Code(rawValue: 21)
-        /// The other side refused: a connection that breaks a rule (version, identity, name), or a change that is not
-        /// allowed now. The message names the reason.
+        /// A connection or a request was rejected for the reason given in the error message.
+        ///
+        /// For example, a connection has an unacceptable protocol version, node ID or name, a change is not currently
+        /// allowed, or the state machine threw an error while answering a query.
         public static let refused = Code(rawValue: 22)
-        /// Something can't be decoded: by the state machine a command or a query, which then changed nothing, or by the
-        /// client an answer or a message. If the client can't decode the reply to a command, it throws `replyGone`.
+        /// The state machine cannot decode a command or query, or the client cannot decode an answer or message.
+        ///
+        /// A command that fails with this code did not change the state. If the client cannot decode the reply to a
+        /// command, the client throws ``replyGone`` instead.
         public static let malformed = Code(rawValue: 23)
-        /// A fault that has no code of its own. The outcome of a command is unknown.
+        /// A failure that has no more specific code.
+        ///
+        /// The outcome of a command is unknown.
         public static let internalError = Code(rawValue: 24)
-        /// The target of a transfer leads already.
+        /// The target of a leadership transfer is already the leader.
         public static let alreadyLeader = Code(rawValue: 25)
 
-        /// The cluster was deleted, or is being deleted. The command or request is never carried out.
+        /// The cluster was deleted, or is being deleted.
+        ///
+        /// The request will never take effect.
         public static let deleted = Code(rawValue: 26)
-        /// The members can't be changed at the moment: an earlier change is not committed yet, or the leader has just
-        /// been elected or is handing over. Nothing was changed: try again later.
+        /// The cluster's membership cannot be changed at the moment.
+        ///
+        /// An earlier change or move is still in progress, the leader is newly elected or is transferring leadership,
+        /// or the change would leave no majority of voters up. The membership is unchanged, and you can retry later. If
+        /// the error message says that the target node lacks the cluster's format level, finish that node's upgrade
+        /// first.
         public static let clusterChangeNotPermitted = Code(rawValue: 27)
-        /// The cluster has this member already, perhaps with a storage that is lost. Remove that member first.
+        /// The cluster already has a member with this name.
+        ///
+        /// The existing member may have lost its data. To replace the member, remove it first.
         public static let alreadyMember = Code(rawValue: 28)
 
-        /// The cluster does not know the command's session (any more): the client was silent for longer than the
-        /// session's lease. This copy of the command was not applied. Whether an earlier copy was is unknown.
+        /// The command's session is unknown to the cluster, or expired because the client did not renew its lease in
+        /// time.
+        ///
+        /// This attempt was not applied, but an earlier attempt to send the same command may have been applied.
         public static let sessionExpired = Code(rawValue: 29)
-        /// The command was applied, once, but its reply is not available: it is lost, or the client can't decode it. Don't
-        /// send the command again.
+        /// The command was applied exactly once, but its reply is unavailable.
+        ///
+        /// The reply is no longer stored, is too large, or cannot be decoded by the client. Do not send the command
+        /// again.
         public static let replyGone = Code(rawValue: 30)
 
-        /// The server is running already.
+        /// The member is already running.
         public static let alreadyStarted = Code(rawValue: 31)
-        /// A server with this identity existed before. A new one needs a new identity.
+        /// The member ID has been used before. A new member requires a new ID.
         public static let notNew = Code(rawValue: 32)
-        /// The node does not allow this to the owner of the client's certificate, or to whoever has none. Nothing was done.
+        /// The client lacks the permission for the request.
+        ///
+        /// The permissions depend on the client's certificate, or on the node's rules for clients without a
+        /// certificate. The request had no effect.
         public static let forbidden = Code(rawValue: 33)
-        /// Several clusters have this name, and the client was not told which one is meant. Nothing was done.
+        /// Several clusters have the requested name, and the client has no cluster ID to choose between them.
+        ///
+        /// The request had no effect.
         public static let ambiguousName = Code(rawValue: 34)
-        /// A tree no longer has the history that a read, a watch or a trigger needs. Nothing was done.
+        /// A tree has compacted the history that a read, a watch or a trigger needs.
+        ///
+        /// The request had no effect.
         public static let compacted = Code(rawValue: 35)
-        /// A node has no memory or disk for more data. The message names it. Nothing was done: delete data, or give the node
-        /// more room.
+        /// A node lacks the memory or disk space for more data.
+        ///
+        /// The request had no effect. Delete data, or add memory or disk space to the node named in the error message.
         public static let noRoom = Code(rawValue: 36)
 
         static let names: [String] = [
@@ -123,15 +185,15 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
             "reply_gone", "already_started", "not_new", "forbidden", "ambiguous_name", "compacted", "no_room",
         ]
 
-        /// The code's name in lower case with underscores, or `error_` and its number.
+        /// The code's name in snake case, such as `not_leader`, or `error_` followed by the number of an unknown code.
         public var description: String {
             let position = Int(rawValue) - 1
             return Self.names.indices.contains(position) ? Self.names[position] : "error_\(rawValue)"
         }
     }
 
-    /// One reference for all parts keeps a `Result` with this error nearly as small as its success. That matters where
-    /// results come by the million.
+    /// Stores all fields behind one reference, so that a `Result` with this error is hardly larger than its success
+    /// value. The size matters on paths that handle millions of results.
     private final class Parts: Sendable {
         let code: Code
         let message: String
@@ -148,21 +210,23 @@ public struct FlotillaError: Error, Equatable, CustomStringConvertible {
 
     private let parts: Parts
 
-    /// What went wrong, and whether a command was applied.
+    /// The kind of failure, which also tells whether a command was applied.
     public var code: Code { parts.code }
-    /// What went wrong and where, for people.
+    /// A human-readable explanation of what failed and where.
     public var message: String { parts.message }
-    /// The leader, as far as the sender of the error knows.
+    /// The cluster's leader as known to the sender of the error, or `nil` if the sender reported no leader.
     public var leader: ServerID? { parts.leader }
 
+    /// Creates an error with a code, a human-readable message and, optionally, the cluster's current leader.
     public init(_ code: Code, _ message: String, leader: ServerID? = nil) {
         parts = Parts(code: code, message: message, leader: leader)
     }
 
-    /// Whether the call may still take effect, although a command with this code would not. It is not sent over the wire.
+    /// Whether the call may still take effect, even though the code would mean "not applied" for a command. The flag is
+    /// not sent over the wire.
     package var leavesOutcomeOpen: Bool { parts.leavesOutcomeOpen }
 
-    /// The `timeout` of a call that may still take effect.
+    /// Creates a `timeout` error for a call that may still take effect.
     package init(timeoutWithOpenOutcome message: String) {
         parts = Parts(code: .timeout, message: message, leader: nil, leavesOutcomeOpen: true)
     }

@@ -1,27 +1,36 @@
-/// Says what the entries and snapshots of a cluster may contain. A cluster's level only rises, and only to one that the
-/// nodes of all its members have.
+/// A storage format version that determines what a cluster's log entries and snapshots may contain.
 ///
-/// A node has a level once it has marked its data directory, so that releases which don't know the level refuse to start
-/// on it.
+/// A cluster's level never decreases, and advances only to a level that the nodes of all its members have adopted. A
+/// node adopts a level by recording the level in its data directory. Releases that do not support the level then refuse
+/// to start on that directory.
 public struct FormatLevel: Hashable, Comparable, Sendable, CustomStringConvertible {
+    /// The level as an integer.
     public var rawValue: UInt8
 
+    /// Creates a level from its number, which may be unknown to this release.
     public init(_ rawValue: UInt8) { self.rawValue = rawValue }
 
-    /// What releases 0.1 and 0.2 write.
+    /// Level 0, the format of releases 0.1 and 0.2.
     public static let original = FormatLevel(0)
-    /// A configuration has its level, and may name a move of a member.
+    /// Level 1, at which a configuration records its format level and can record the move of a member.
     public static let moves = FormatLevel(1)
-    /// The leader marks the commands that it has checked (`EntryHeader.mark`). The same level as `moves`.
+    /// The level at which the leader marks the log entries of commands that it has decoded. Equal to ``moves``.
     public static let checkedCommands = FormatLevel(1)
-    /// A session has a lease of its own, in its first entry and in snapshots. The same level as `moves`.
+    /// The level at which each session has its own lease. Equal to ``moves``.
+    ///
+    /// The lease is stored in the log entry that opens the session, and in snapshots.
     public static let sessionLeases = FormatLevel(1)
-    /// A configuration has an `Intent`, the two voters of a move share a seat, and a noop may carry a floor for numbers. The
-    /// fleet has an identity and a catalogue of names.
+    /// Level 2, at which the fleet can replace members automatically.
+    ///
+    /// A configuration has an ``Intent``, and the two voters of a move share one vote. A no-op entry can carry a lower
+    /// bound for new revisions, lock tokens and job IDs. The fleet has an ID and a catalogue of cluster names.
     public static let healing = FormatLevel(2)
-    /// The configuration of a cluster that was shrunk identifies the cluster's history, and so does the record of its deletion.
+    /// Level 3, which distinguishes the divergent logs that can result from recovery with `flotilla server shrink`.
+    ///
+    /// The configuration of a recovered cluster contains a history ID, and so does the record of the cluster's
+    /// deletion.
     public static let histories = FormatLevel(3)
-    /// The highest level that this release knows.
+    /// The highest level that this release supports.
     public static let highest = histories
 
     public static func < (left: FormatLevel, right: FormatLevel) -> Bool { left.rawValue < right.rawValue }

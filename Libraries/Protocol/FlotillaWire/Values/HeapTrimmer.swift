@@ -1,23 +1,25 @@
-/// Decides when a service gives its free heap back to the system.
+/// Decides when a service returns unused heap memory to the operating system.
 ///
-/// Trimming stops all allocations for a moment, and pages that are needed again cost a fault each. So the heap keeps what
-/// the process has needed lately, unless the process is near its limit.
+/// Trimming briefly blocks all allocations, and each released page causes a page fault if it is needed again. The heap
+/// therefore keeps as much memory as the process has recently needed, unless the process is near its memory limit.
 package struct HeapTrimmer: Sendable {
     private static let period = Duration.seconds(10)
-    /// The program, its stacks and its buffers.
+    /// An allowance for the executable, its stacks and its buffers.
     private static let baseBytes = 64 << 20
 
     private let limit: Int?
     private var periodStart = Duration.zero
-    /// The most that the process has needed in this period.
+    /// The highest memory demand of the current period, in bytes.
     private var peak = 0
     private var last: (time: Duration, resident: Int, needed: Int)?
 
     package init(limit: Int?) { self.limit = limit }
 
+    /// Records the current memory use, and returns whether the caller should trim the heap now.
+    ///
     /// - Parameters:
     ///   - needed: the bytes that the process knows to be in use.
-    ///   - now: the time of a steady clock.
+    ///   - now: the time of a monotonic clock.
     package mutating func isDue(resident: Int, needed: Int, at now: Duration) -> Bool {
         peak = max(peak, needed)
         // Only a trim that has freed nothing delays the next trim.
@@ -28,8 +30,8 @@ package struct HeapTrimmer: Sendable {
         periodStart = now
         peak = needed
         guard resident > kept + Self.baseBytes else { return false }
-        // The last trim has freed nothing, and nothing seems to have changed. But memory that is not counted may be free by
-        // now, such as that of a snapshot.
+        // If the last trim freed nothing and memory use has hardly changed, retry only after a pause. A retry is still
+        // useful, because memory that `needed` does not include, such as a snapshot's, may have been freed.
         let pause = Duration.seconds(isNearLimit ? 3 : 60)
         if let last, abs(resident - last.resident) + abs(needed - last.needed) < 8 << 20, now - last.time < pause {
             return false

@@ -1,11 +1,13 @@
 import NIOCore
 
-/// Identifies the history that a shrink has begun. Survivors that are shrunk separately keep the same cluster ID and often
-/// have the same terms, so only this random number distinguishes their logs. It needs `FormatLevel.histories`.
+/// Identifies the history of a cluster after recovery from quorum loss with `server shrink`.
+///
+/// Members that are shrunk separately keep the same cluster ID and often have the same terms, so only this random
+/// number distinguishes their logs. Requires `FormatLevel.histories`.
 package struct HistoryID: Hashable, Sendable {
     package let rawValue: UInt64
 
-    /// Returns `nil` for zero, which is the encoding of a missing identity.
+    /// Returns `nil` for zero, which is the encoding of a missing ID.
     package init?(rawValue: UInt64) {
         guard rawValue != 0 else { return nil }
         self.rawValue = rawValue
@@ -24,7 +26,7 @@ extension ByteBuffer {
 }
 
 extension WireReader {
-    /// Reads what `writeHistories` has appended, and stores it in the elements.
+    /// Reads the history IDs that `writeHistories` appended, and stores them in the elements.
     mutating func readHistories<Element>(
         of elements: inout [Element], _ history: WritableKeyPath<Element, HistoryID?>
     ) throws(WireError) {

@@ -1,11 +1,12 @@
 import NIOCore
 
-/// How many voters a cluster should have, and who chooses their nodes.
+/// A cluster's target number of voters, and whether the fleet or an operator chooses their nodes.
 public struct Intent: Hashable, Sendable {
-    /// The wanted number of voters.
+    /// The target number of voters, from 1 to ``Limits/members``.
     public var voters: Int
-    /// Whether the fleet adds, moves and removes members by itself. Otherwise the cluster is *pinned*, and changes its nodes
-    /// only on command.
+    /// Whether the fleet adds, moves and removes members automatically.
+    ///
+    /// A cluster that is not managed is *pinned*: its set of nodes changes only on request.
     public var isManaged: Bool
 
     package init(voters: Int, isManaged: Bool) {
@@ -29,7 +30,7 @@ extension Intent: WireCodable {
 }
 
 extension ClusterConfiguration {
-    /// How many voters there are once all learners are promoted and the open move has ended.
+    /// The number of voters after all promotable members are promoted and the move in progress has finished.
     package var intendedVoters: Int { members.count { $0.role != .nonVoter && $0.uid != move?.new } }
 
     /// How many voters the cluster should have.
@@ -37,10 +38,11 @@ extension ClusterConfiguration {
 
     package var isManaged: Bool { intent?.isManaged ?? false }
 
-    /// Whether learners get their votes only once two have caught up. Two voters fail twice as often as one.
+    /// Whether promotions wait until two non-voters have caught up. A cluster with two voters needs both for a
+    /// majority, and so fails twice as often as a cluster with one voter.
     package var promotesInPairs: Bool { isManaged && wantedVoters >= 3 && seats == 1 }
 
-    /// Pins the cluster at its size, if its format level can record that.
+    /// Makes the cluster unmanaged at its current size, if the cluster's format level can record an intent.
     package mutating func pin() {
         if formatLevel >= .healing { intent = Intent(voters: intendedVoters, isManaged: false) }
     }

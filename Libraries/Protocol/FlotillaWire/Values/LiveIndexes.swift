@@ -1,10 +1,11 @@
 import NIOCore
 
-/// The log entries up to a snapshot's index that its state machine still needs, in ascending order without duplicates.
+/// The indexes of the log entries that a state machine still needs even though a snapshot covers them.
 public struct LiveIndexes: Sendable, Equatable {
+    /// The indexes in ascending order, without duplicates.
     public private(set) var ascending: [LogIndex]
 
-    /// Takes indexes in any order; duplicates are dropped.
+    /// Creates a set from indexes in any order, ignoring duplicates.
     public init(_ indexes: some Sequence<LogIndex> = []) {
         var sorted = Array(indexes)
         sorted.sort()
@@ -17,17 +18,21 @@ public struct LiveIndexes: Sendable, Equatable {
         ascending = sorted
     }
 
+    /// The number of indexes.
     public var count: Int { ascending.count }
+    /// Whether the set contains no index.
     public var isEmpty: Bool { ascending.isEmpty }
-    /// The highest index.
+    /// The highest index, or `nil` if the set is empty.
     public var last: LogIndex? { ascending.last }
 
+    /// Returns whether the set contains `index`, using a binary search.
     public func contains(_ index: LogIndex) -> Bool {
         let position = position(of: index)
         return position < ascending.count && ascending[position] == index
     }
 
-    /// The indexes from `first` through `last`; empty if `last` is lower.
+    /// Returns the indexes from `first` through `last` in ascending order, or no indexes if `last` is less than
+    /// `first`.
     public func within(_ first: LogIndex, through last: LogIndex) -> ArraySlice<LogIndex> {
         guard first <= last else { return [] }
         return ascending[position(of: first)..<position(of: last.next)]
@@ -46,11 +51,13 @@ public struct LiveIndexes: Sendable, Equatable {
 }
 
 extension LiveIndexes {
-    /// How many indexes one chunk of the encoding has at most.
+    /// The maximum number of indexes in one encoded chunk.
     public static let pieceCount = 65_536
 
-    /// The encoding, in chunks that can be read one by one: 4 bytes count, 8 bytes first index, then for each further
-    /// index its distance from the one before as an unsigned LEB128 number.
+    /// Encodes the indexes as chunks that can be decoded one at a time.
+    ///
+    /// A chunk consists of a 4-byte count, the 8-byte first index, and the distance of each further index from its
+    /// predecessor as an unsigned LEB128 number.
     public func encodedPieces() -> [ByteBuffer] {
         stride(from: 0, to: ascending.count, by: Self.pieceCount).map { start in
             let piece = ascending[start..<min(ascending.count, start + Self.pieceCount)]
@@ -67,9 +74,10 @@ extension LiveIndexes {
         }
     }
 
-    /// Adds the indexes of an encoded chunk, which must be higher than those that are here.
+    /// Adds the indexes of an encoded chunk, which must be higher than all indexes in the set.
     ///
-    /// - Throws: `WireError` for a chunk that is malformed or out of order.
+    /// - Throws: ``WireError`` if the chunk is malformed or out of order. Some of its indexes may already have been
+    ///   added.
     public mutating func append(encoded piece: ByteBuffer) throws(WireError) {
         var reader = WireReader(piece)
         let count = Int(try reader.integer(as: UInt32.self))

@@ -1,17 +1,20 @@
 import NIOCore
 
-/// An entry of a server's log, as clients can read it.
+/// An entry of a member's Raft log, as returned to clients.
 @_documentation(visibility: internal)
 public struct LogEntry: Equatable, Sendable, WireCodable {
+    /// The entry's position in the Raft log.
     public var index: LogIndex
-    /// The term of the leader that appended it.
+    /// The term of the leader that appended the entry.
     public var term: Term
-    /// The clock of that leader at that time, in nanoseconds since 1970.
+    /// The time at which the leader appended the entry, in nanoseconds since 1970.
     public var time: UInt64
+    /// The kind of entry, which determines the layout of the body.
     public var kind: EntryKind
-    /// The content, which depends on the kind. For a command: its `CommandPrefix` and the state machine's bytes.
+    /// The entry's content. For a command, the body is a `CommandPrefix` followed by the encoded command.
     public var body: ByteBuffer
 
+    /// Creates a log entry from its fields.
     public init(index: LogIndex, term: Term, time: UInt64, kind: EntryKind, body: ByteBuffer) {
         self.index = index
         self.term = term
@@ -20,7 +23,9 @@ public struct LogEntry: Equatable, Sendable, WireCodable {
         self.body = body
     }
 
-    /// A command without its prefix, as the state machine gets it; `nil` for other kinds of entry.
+    /// The encoded command as the state machine receives it, without its prefix.
+    ///
+    /// The value is `nil` if the entry is not a command, or if the prefix is invalid.
     public var command: ByteBuffer? {
         guard kind == .command, let length = body.withUnsafeReadableBytes({ CommandPrefix.length(in: $0) }) else {
             return nil

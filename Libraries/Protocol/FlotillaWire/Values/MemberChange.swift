@@ -1,15 +1,16 @@
 import NIOCore
 
-/// A change of one member of a cluster (Ongaro 2014, section 4.1).
+/// A membership change that affects a single member (Ongaro 2014, section 4.1).
 @_documentation(visibility: internal)
 public enum MemberChange: Equatable, Sendable, WireCodable {
-    /// Adds a member on a node, or changes the role of the member there. The leader sets the target of a promotable
-    /// member.
+    /// Adds a member on a node, or changes the role of the node's existing member. The leader chooses the target index
+    /// of a promotable member.
     case add(on: NodeName, MemberRole)
     /// Removes a member.
     case remove(ServerID)
-    /// Adds a member on a node in place of this one, which the leader removes once the new one works. With the
-    /// member's own node, it cancels an open move. Only for a leader whose cluster has `FormatLevel.moves`.
+    /// Moves a member to another node. The leader adds a member on that node, and removes the old member once the new
+    /// member has caught up. Passing the member's current node cancels the move in progress. Requires
+    /// `FormatLevel.moves`.
     case move(ServerUID, to: NodeName)
 
     public func encode(into buffer: inout ByteBuffer) {
@@ -39,17 +40,18 @@ public enum MemberChange: Equatable, Sendable, WireCodable {
     }
 }
 
-/// A change of members that the leader has appended to its log.
+/// The result of a membership change that the leader has appended to its Raft log.
 public struct MemberChanged: Equatable, Sendable, WireCodable {
-    /// The identity of the member's storage.
+    /// The ID of the affected member. For a move, this is the ID of the new member.
     public var member: ServerUID
-    /// The index of the new configuration in the log.
+    /// The index of the log entry that contains the new configuration.
     public var index: LogIndex
-    /// The term of that entry.
+    /// The term of the log entry that contains the new configuration.
     public var term: Term
-    /// The leader that appended it.
+    /// The leader that appended the entry.
     public var leader: ServerID
 
+    /// Creates the result of a membership change.
     public init(member: ServerUID, index: LogIndex, term: Term, leader: ServerID) {
         self.member = member
         self.index = index

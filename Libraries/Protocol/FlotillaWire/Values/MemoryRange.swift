@@ -1,20 +1,21 @@
 import CFlotilla
 import NIOCore
 
-/// Some lines of memory that will be needed soon, and can be fetched into the processor's cache meanwhile.
+/// A range of cache lines that will be needed soon, and that the processor can prefetch.
 ///
-/// It is only a hint. It keeps nothing alive and is never read through, so it does no harm if the memory has been freed.
+/// The range is only a hint. It does not retain the memory and is never dereferenced, so prefetching freed memory is
+/// harmless.
 @usableFromInline
 package struct MemoryRange: Equatable, Sendable {
-    /// The address of the first line. Its lowest six bits, which are zero, hold the number of lines.
+    /// The address of the first cache line. The address is aligned, so its lowest six bits store the number of lines.
     @usableFromInline var packed: UInt
 
     @inlinable static var lineBytes: UInt { 64 }
 
-    /// No memory.
+    /// Creates an empty range.
     @inlinable package init() { packed = 0 }
 
-    /// Bytes from an address on; at most 63 lines of them.
+    /// Creates a range of `bytes` bytes at `start`, limited to 63 cache lines.
     @inlinable
     package init(_ start: UnsafeRawPointer?, bytes: Int) {
         let address = UInt(bitPattern: start)
@@ -23,13 +24,13 @@ package struct MemoryRange: Equatable, Sendable {
         packed = address & ~(Self.lineBytes - 1) | min(lines, Self.lineBytes - 1)
     }
 
-    /// The first bytes of an object.
+    /// Creates a range that covers the first `bytes` bytes of an object.
     @inlinable
     package init(of object: AnyObject, bytes: Int) {
         self.init(Unmanaged.passUnretained(object).toOpaque(), bytes: bytes)
     }
 
-    /// The header of an array, and its elements if they take no more than a number of bytes.
+    /// Creates a range that covers an array's header, and also its elements if they occupy at most `limit` bytes.
     package init<Element>(of array: [Element], upTo limit: Int = 256) {
         guard !array.isEmpty else {
             self.init()
@@ -43,19 +44,19 @@ package struct MemoryRange: Equatable, Sendable {
         }
     }
 
-    /// The object that manages the bytes of a buffer.
+    /// Creates a range that covers the object that manages a buffer's storage.
     @inlinable
     package init(ownerOf buffer: ByteBuffer) {
         self = buffer.withVeryUnsafeBytesWithStorageManagement { MemoryRange($1.toOpaque(), bytes: 40) }
     }
 
-    /// Bytes of a buffer from an index on, written or not.
+    /// Creates a range of `bytes` bytes at `index` in a buffer, whether or not the bytes have been written.
     @inlinable
     package init(of buffer: ByteBuffer, from index: Int, bytes: Int) {
         self = buffer.withVeryUnsafeBytes { MemoryRange($0.baseAddress.map { $0 + index }, bytes: bytes) }
     }
 
-    /// Has the processor fetch the lines, without waiting for them.
+    /// Asks the processor to fetch the cache lines, and returns without waiting for them.
     @inlinable @inline(__always)
     package func prefetch() {
         var (address, count) = (packed, packed % Self.lineBytes)

@@ -1,26 +1,28 @@
-/// Names that have something in common: `*` stands for any characters.
+/// A pattern for names, in which `*` matches any sequence of characters.
 @_documentation(visibility: internal)
 public struct NamePattern: Equatable, Sendable {
-    /// `nil` for any characters.
+    /// The characters of the pattern, with `nil` for each wildcard.
     ///
-    /// Names are the same when their characters are, however an accent is encoded; so characters are compared here too.
-    /// Otherwise a name could be written in a way that a pattern does not match and that is found all the same.
+    /// Names are equal if their characters are equal, regardless of Unicode normalisation, so a pattern must also
+    /// compare characters. Otherwise a differently encoded name could bypass a pattern and still refer to the same
+    /// object.
     private let parts: [Character?]
 
-    /// A pattern as people write it.
+    /// Creates a pattern in which every `*` is a wildcard.
     public init(_ text: String) { self.init(between: text.split(separator: "*", omittingEmptySubsequences: false)) }
 
-    /// The pattern that has any characters between these texts, in which a `*` is one.
+    /// Creates a pattern by joining `texts` with wildcards. A `*` within a text is a literal character.
     package init(between texts: [some StringProtocol]) {
         parts = Array(texts.map { $0.map { Character?.some($0) } }.joined(separator: [nil]))
     }
 
-    /// Whether it stands for every name.
+    /// Whether the pattern matches every name.
     public var matchesAll: Bool { !parts.isEmpty && parts.allSatisfy { $0 == nil } }
 
-    /// Whether it stands for this name.
+    /// Returns whether the pattern matches the whole of `name`.
     ///
-    /// Goes on behind the last `*` when something does not fit, so that it takes no more than the product of both lengths.
+    /// A mismatch backtracks only to the most recent wildcard, so the running time is bounded by the product of both
+    /// lengths.
     public func matches(_ name: String) -> Bool {
         let text = Array(name)
         var (place, wanted) = (0, 0)

@@ -3,18 +3,18 @@ import NIOCore
 /// A distribution of measured values, such as durations.
 @_documentation(visibility: internal)
 public struct NamedHistogram: Equatable, Sendable, WireCodable {
-    /// Lower case with underscores; the unit is at the end.
+    /// The metric's name in snake case, ending with the unit.
     public var name: String
-    /// The highest value of each bucket, ascending. One more bucket takes the values above the last bound.
+    /// The inclusive upper bound of each bucket, in ascending order. An additional bucket counts all larger values.
     public var bounds: [UInt64]
-    /// How many values are in each bucket, that above the last bound included.
+    /// The number of values in each bucket, including the bucket above the last bound. The counts are not cumulative.
     public var counts: [UInt64]
     /// The sum of all values.
     public var sum: UInt64
 
     private static let boundsMax = 256
 
-    /// A histogram without values.
+    /// Creates an empty histogram. The bounds must be strictly ascending.
     public init(_ name: String, bounds: [UInt64]) {
         self.name = name
         self.bounds = bounds
@@ -22,7 +22,7 @@ public struct NamedHistogram: Equatable, Sendable, WireCodable {
         sum = 0
     }
 
-    /// Counts a value `count` times.
+    /// Records `count` occurrences of `value`.
     public mutating func record(_ value: UInt64, count: UInt64 = 1) {
         var (low, high) = (0, bounds.count)
         while low < high {

@@ -1,8 +1,11 @@
-/// Why a text is not a valid name.
+/// An error that explains why a string is not a valid name or address.
+///
+/// The name of a node, cluster, member or client consists of 1 to 255 bytes of UTF-8. A name must not contain control
+/// characters or any of `@ / , =`, and must not be `.` or `..`.
 public struct NameError: Error, Equatable, CustomStringConvertible {
-    /// What the text was to name, such as "node name".
+    /// The kind of value that was expected, such as "node name".
     public let kind: String
-    /// The rule that the text breaks.
+    /// A human-readable explanation of the rule that the string violates.
     public let reason: String
     public var description: String { "invalid \(kind): \(reason)" }
 }
@@ -27,11 +30,15 @@ enum NameRule {
     }
 }
 
-/// The name of a node. Nodes that know each other have different names.
+/// The name of a node, which is unique within a fleet.
 public struct NodeName: Hashable, Comparable, Sendable, CustomStringConvertible {
+    /// The name as a string.
     public let description: String
 
-    /// Throws if the text breaks the rule for names.
+    /// Creates a node name.
+    ///
+    /// - Throws: ``NameError`` if `text` is empty, exceeds 255 bytes, is `.` or `..`, or contains a control character
+    ///   or any of `@ / , =`.
     public init(_ text: String) throws(NameError) {
         try NameRule.check(text, as: "node name")
         description = text
@@ -40,11 +47,17 @@ public struct NodeName: Hashable, Comparable, Sendable, CustomStringConvertible 
     public static func < (left: NodeName, right: NodeName) -> Bool { left.description < right.description }
 }
 
-/// The name of a cluster. A node hosts members of at most one cluster of a name.
+/// The name of a cluster.
+///
+/// A node never hosts members of two clusters with the same name.
 public struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertible {
+    /// The name as a string.
     public let description: String
 
-    /// Throws if the text breaks the rule for names.
+    /// Creates a cluster name.
+    ///
+    /// - Throws: ``NameError`` if `text` is empty, exceeds 255 bytes, is `.` or `..`, or contains a control character
+    ///   or any of `@ / , =`.
     public init(_ text: String) throws(NameError) {
         try NameRule.check(text, as: "cluster name")
         description = text
@@ -53,13 +66,14 @@ public struct ClusterName: Hashable, Comparable, Sendable, CustomStringConvertib
     public static func < (left: ClusterName, right: ClusterName) -> Bool { left.description < right.description }
 }
 
-/// The fleet's catalogue of names is a cluster too. Its name has a slash, so no user's cluster can have it.
+/// The fleet's catalogue of names is itself a cluster. The catalogue's name contains a slash, so it cannot conflict
+/// with the name of a user's cluster.
 extension ClusterName {
     private static let cataloguePrefix = "catalogue/"
 
     package init(catalogue: ClusterID) { description = Self.cataloguePrefix + catalogue.description.suffix(16) }
 
-    /// `nil` for a text that names no catalogue.
+    /// Returns `nil` if `text` is not the name of a catalogue.
     init?(catalogue text: String) {
         guard text.utf8.starts(with: Self.cataloguePrefix.utf8),
             text.utf8.count == Self.cataloguePrefix.utf8.count + 16,
@@ -71,29 +85,35 @@ extension ClusterName {
     package var isCatalogue: Bool { description.utf8.starts(with: Self.cataloguePrefix.utf8) }
 }
 
-/// The name of a member of a cluster, written `name@node`.
+/// The full name of a cluster's member, written `name@node`.
+///
+/// A later member can have the same name. To distinguish the two members, compare their ``ServerUID`` values.
 public struct ServerID: Hashable, Comparable, Sendable, CustomStringConvertible {
-    /// The name of the server, by convention that of its cluster.
+    /// The member's name, which by convention is the name of its cluster.
     public let name: String
-    /// The node that hosts it.
+    /// The node that hosts the member.
     public let node: NodeName
 
-    /// Throws if `name` breaks the rule for names.
+    /// Creates the full name of a member on a node.
+    ///
+    /// - Throws: ``NameError`` if `name` is not a valid name.
     public init(name: String, node: NodeName) throws(NameError) {
         try NameRule.check(name, as: "server name")
         self.name = name
         self.node = node
     }
 
-    /// The server of a cluster on a node, named after the cluster.
+    /// Creates the conventional name of a cluster's member on a node: `cluster@node`.
     public init(cluster: ClusterName, node: NodeName) {
         name = cluster.description
         self.node = node
     }
 
-    /// Reads `name@node`.
+    /// Parses a string of the form `name@node`.
+    ///
+    /// - Throws: ``NameError`` if the string has a different form, or if either part is not a valid name.
     public init(_ text: String) throws(NameError) {
-        // Not by characters: some scalars of a name form one with the `@` beside them.
+        // Split by Unicode scalars, because some scalars combine with an adjacent `@` into a single character.
         let parts = text.unicodeScalars.split(separator: "@", omittingEmptySubsequences: false)
         guard parts.count == 2 else {
             throw NameError(kind: "server", reason: "'\(text)' is not written name@node")
@@ -108,19 +128,23 @@ public struct ServerID: Hashable, Comparable, Sendable, CustomStringConvertible 
     }
 }
 
-/// Where a node listens: a host name or address, and a port.
+/// The network address of a node, consisting of a host and a TCP port.
 public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
-    /// Host name, IPv4 address, or IPv6 address without brackets.
+    /// A host name, an IPv4 address, or an IPv6 address without brackets.
     public let host: String
-    /// The TCP port. A node that listens on port 0 gets a free one from the system.
+    /// The TCP port. If a node is configured to listen on port 0, the operating system assigns a free port.
     public let port: UInt16
 
+    /// Creates an address without validating or resolving the host.
     public init(host: String, port: UInt16) {
         self.host = host
         self.port = port
     }
 
-    /// Reads `host:port` or `[IPv6]:port`.
+    /// Parses a string of the form `host:port` or `[IPv6]:port`, without resolving the host.
+    ///
+    /// - Throws: ``NameError`` if the port is not a number from 0 to 65,535, or if the host is empty or exceeds 255
+    ///   bytes.
     public init(_ text: String) throws(NameError) {
         guard let colon = text.lastIndex(of: ":"), let port = UInt16(text[text.index(after: colon)...]),
             text[text.index(after: colon)...].utf8.allSatisfy({ $0 != UInt8(ascii: "+") && $0 != UInt8(ascii: "-") })
@@ -135,6 +159,6 @@ public struct NodeAddress: Hashable, Sendable, CustomStringConvertible {
         self.init(host: String(host), port: port)
     }
 
-    /// `host:port`, IPv6 addresses in brackets.
+    /// The address in the form `host:port`, with an IPv6 address in brackets.
     public var description: String { host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)" }
 }

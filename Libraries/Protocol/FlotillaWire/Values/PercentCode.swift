@@ -1,9 +1,9 @@
-/// The way in which URIs write what they can't hold: `%` and two hexadecimal digits for each byte.
+/// Percent-encoding as used in URIs, which escapes a byte as `%` followed by two hexadecimal digits.
 package enum PercentCode {
     private static let digits = Array("0123456789ABCDEF")
     private static let plain = Set("ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-._~".utf8)
 
-    /// Encodes everything but the characters that URIs reserve for nothing.
+    /// Escapes all bytes except the unreserved characters of URIs.
     package static func encode(_ text: String) -> String {
         var result = ""
         for byte in text.utf8 {
@@ -18,9 +18,9 @@ package enum PercentCode {
         return result
     }
 
-    /// Decodes what is encoded, and leaves the rest as it is.
+    /// Decodes all escape sequences, and leaves other characters unchanged.
     ///
-    /// - Returns: `nil` when two digits don't follow a `%`, or when the bytes are no UTF-8.
+    /// - Returns: `nil` if a `%` is not followed by two hexadecimal digits, or if the result is not valid UTF-8.
     package static func decode(_ text: some StringProtocol) -> String? {
         var result: [UInt8] = []
         var rest = Array(text.utf8)[...]

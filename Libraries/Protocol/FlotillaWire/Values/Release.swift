@@ -1,17 +1,22 @@
 import NIOCore
 
-/// A release of Flotilla. Nodes tell theirs to clients, so that operators see which ones need an upgrade.
+/// The version number of a Flotilla release.
+///
+/// Nodes report their release to clients, so that operators can see which nodes need an upgrade.
 @_documentation(visibility: internal)
 public struct Release: Comparable, Sendable, CustomStringConvertible {
+    /// The major number, such as 0 for release 0.4.
     public var major: UInt16
+    /// The minor number, such as 4 for release 0.4.
     public var minor: UInt16
 
+    /// Creates a release number.
     public init(major: UInt16, minor: UInt16) {
         self.major = major
         self.minor = minor
     }
 
-    /// The release of this code. Nodes of the first release can't tell theirs.
+    /// The release of this library. Nodes of release 0.1 do not report their release.
     public static let current = Release(major: 0, minor: 5)
     /// Patch releases change no format or protocol, so nodes do not exchange this number.
     package static let currentPatch = 0

@@ -1,20 +1,21 @@
 import NIOCore
 
-/// What an operator can have a node do to its own server of a cluster, without asking the other members.
+/// An action that a node performs on its own member of a cluster at an operator's request, without consulting the other
+/// members.
 @_documentation(visibility: internal)
 public enum ServerControl: UInt8, Sendable, CaseIterable {
-    /// Starts a server that was stopped.
+    /// Starts a member that was stopped.
     case start = 0
-    /// Stops the server until it, or its node, is started again. Its data stays.
+    /// Stops the member until the member or its node is started again. The member's data is kept.
     case stop = 1
-    /// Stops it and starts it again.
+    /// Restarts the member.
     case restart = 2
-    /// Stops the server and starts it again, and has it apply the entries again that have crashed the node twice.
+    /// Restarts the member, and retries the log entries that have crashed the node twice.
     case retryApply = 3
-    /// Deletes the server with all its data.
+    /// Deletes the member with all its data.
     case delete = 4
-    /// Makes the server the only member of its cluster, for when the majority is lost for good. What only the other
-    /// members had is lost.
+    /// Makes the member the only member of its cluster, to recover from a permanent loss of quorum. Entries that only
+    /// the other members had are lost.
     case shrink = 5
 
     init(from reader: inout WireReader) throws(WireError) {

@@ -1,7 +1,7 @@
 extension String {
-    /// `nil` unless the bytes are UTF-8.
+    /// Creates a string from bytes, or returns `nil` if the bytes are not valid UTF-8.
     package init?(checkingUTF8 bytes: UnsafeRawBufferPointer) {
-        // Most texts are ASCII, and the general check takes much longer.
+        // Most strings are ASCII, which is much faster to check than general UTF-8.
         if bytes.reduce(0, |) < 0x80 {
             self.init(decoding: bytes, as: UTF8.self)
         } else {

@@ -1,31 +1,31 @@
 import NIOCore
 
-/// A random 128-bit identity, written as 32 hexadecimal digits.
+/// A random 128-bit ID, written as 32 hexadecimal digits.
 ///
-/// Nodes, clusters and servers have a name that people choose, and an identity that is drawn once and never used again.
-/// Code that protects data compares identities, so it never takes a new node, cluster or server for an earlier one of
-/// the same name.
+/// Each node, cluster and member has a name that users choose, and an ID that is generated once and never reused. Code
+/// that protects data compares IDs, so it never confuses a node, cluster or member with a predecessor of the same name.
 @_documentation(visibility: internal)
 public protocol UniqueIdentifier: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The upper 64 bits.
     var high: UInt64 { get }
     /// The lower 64 bits.
     var low: UInt64 { get }
+    /// Creates an ID from its upper and lower 64 bits.
     init(high: UInt64, low: UInt64)
 }
 
 extension UniqueIdentifier {
-    /// Draws a new identity.
+    /// Generates a random ID.
     @inlinable
     public static func random(using generator: inout some RandomNumberGenerator) -> Self {
         Self(high: generator.next(), low: generator.next())
     }
 
-    /// All bits zero: "none" on the wire. Never drawn.
+    /// The all-zero ID, which represents a missing ID on the wire. The chance of generating this value is negligible.
     @inlinable
     public static var none: Self { Self(high: 0, low: 0) }
 
-    /// Reads 32 hexadecimal digits; `nil` for any other text.
+    /// Parses an ID, or returns `nil` if `text` does not consist of exactly 32 hexadecimal digits.
     public init?(_ text: some StringProtocol) {
         let digits = Array(text.utf8)
         guard digits.count == 32,
@@ -49,10 +49,15 @@ extension UniqueIdentifier {
     }
 }
 
-/// The identity of a data directory, and so of the node that runs on it. It is drawn when the directory is made.
+/// The unique 128-bit ID of a data directory, and of the node that runs on the directory.
+///
+/// The ID is generated when the directory is created. A node that restarts with an empty directory gets a new ID.
 public struct NodeID: UniqueIdentifier {
+    /// The upper 64 bits.
     public let high: UInt64
+    /// The lower 64 bits.
     public let low: UInt64
+    /// Creates an ID from its upper and lower 64 bits.
     @inlinable
     public init(high: UInt64, low: UInt64) {
         self.high = high
@@ -60,10 +65,15 @@ public struct NodeID: UniqueIdentifier {
     }
 }
 
-/// The identity of a cluster. A cluster that is deleted and started again under the same name has another one.
+/// The unique 128-bit ID of a cluster.
+///
+/// A cluster that is deleted and then created again with the same name gets a new ID.
 public struct ClusterID: UniqueIdentifier {
+    /// The upper 64 bits.
     public let high: UInt64
+    /// The lower 64 bits.
     public let low: UInt64
+    /// Creates an ID from its upper and lower 64 bits.
     @inlinable
     public init(high: UInt64, low: UInt64) {
         self.high = high
@@ -71,10 +81,15 @@ public struct ClusterID: UniqueIdentifier {
     }
 }
 
-/// The identity of a server, that is, of one member's storage in one cluster.
+/// The unique 128-bit ID of a cluster's member and its stored data.
+///
+/// A member that replaces another member gets a new ID, even if both members have the same ``ServerID``.
 public struct ServerUID: UniqueIdentifier {
+    /// The upper 64 bits.
     public let high: UInt64
+    /// The lower 64 bits.
     public let low: UInt64
+    /// Creates an ID from its upper and lower 64 bits.
     @inlinable
     public init(high: UInt64, low: UInt64) {
         self.high = high
