@@ -1,4 +1,6 @@
-/// A thread for tasks that block in file operations. A task that prefers its `executor` runs all its steps there.
+/// A dedicated thread for tasks that perform blocking file operations.
+///
+/// To run a task on the thread, set `executor` as the task's executor preference.
 @_documentation(visibility: internal)
 public final class BackgroundThread: Sendable {
     /// Runs jobs on the thread, oldest first.
@@ -33,15 +35,17 @@ public final class BackgroundThread: Sendable {
     /// The executor for tasks that must run on the thread.
     public var executor: any TaskExecutor { own }
 
-    /// Starts the thread. The system keeps at most 15 bytes of its name.
+    /// Starts the thread. The operating system keeps at most 15 bytes of `name`.
     public init(name: String) {
         let own = Executor()
         self.own = own
         thread = DedicatedThread(name: name) { own.run() }
     }
 
-    /// Runs all queued jobs and ends the thread. Blocks. Call it once, not on the thread itself, and only when the
-    /// tasks on the thread wait for nothing but files.
+    /// Blocks until the thread has run all queued jobs and exited.
+    ///
+    /// Call this method once, from another thread, and only when the remaining tasks wait for nothing except file
+    /// operations.
     public func stop() {
         own.monitor.withLock { $0.stopping = true }
         thread.join()

@@ -2,37 +2,45 @@ import FlotillaKernel
 import FlotillaMachine
 import FlotillaWire
 
-/// What only the process that contains the node can do.
+/// Direct access to a node from the process that embeds the node.
 extension FlotillaNode {
-    /// Returns the address that the node listens on. Waits until it serves, even if `run` was not called yet.
+    /// Waits until the node accepts connections, and returns the address that the node listens on.
     ///
-    /// - Throws: the error that `run` has thrown; `FlotillaError` with `shuttingDown` if the node was stopped;
-    ///   `CancellationError`.
+    /// You can call this method before `run()`. If the configured port is 0, the result contains the actual port.
+    ///
+    /// - Throws: The error from `run()` if the node has failed, `FlotillaError` with the code `shuttingDown` if the
+    ///   node has been stopped, or `CancellationError` if the task is cancelled.
     public func address() async throws -> NodeAddress { try await handle.address() }
 
-    /// Runs a closure on the state of a state machine on this node. Waits until the node serves.
+    /// Reads the state of a member on this node with a closure, and returns the closure's result.
     ///
     /// ```swift
-    /// let keys = try await node.query(name, of: KeyValue.self) { machine, _ in machine.overview }
+    /// let overview = try await node.query(name, of: KeyValue.self) { machine, _ in machine.overview }
     /// ```
     ///
-    /// The closure runs on the node's event loop, where everything else of the node waits for it, so it must be quick.
-    /// It sees the state of this node's member. With `consistent`, that includes every command that was acknowledged
-    /// before the call, whichever node leads.
+    /// The call first waits until the node accepts connections. With the default consistency, the state includes every
+    /// command that was acknowledged before the call, even if the leader is on another node.
+    ///
+    /// - Important: The closure runs on the node's event loop and blocks all other work of the node, so the closure
+    ///   must return quickly.
     ///
     /// - Parameters:
-    ///   - cluster: a cluster that has a member on this node.
-    ///   - machine: the type that the node has registered for the cluster's machine.
-    ///   - consistency: how fresh the state must be; linearizable by default. With `leader`, this node's member must
-    ///     lead.
-    ///   - timeout: how long the node may wait for that; 5 seconds by default.
-    /// - Throws: what the closure throws, or `FlotillaError`:
-    ///   - `unknownCluster` if the node has no member of the cluster;
-    ///   - `notLeader` if the member does not lead, or with `consistent`, if no leader was known in time;
-    ///   - `timeout` if no majority has answered in time;
-    ///   - `halted` if the machine has failed, and `busy` while it is being restored from a snapshot;
-    ///   - `invalidArgument` if the machine has another type;
-    ///   - `shuttingDown` if the node stops.
+    ///   - cluster: The name of a cluster that has a member on this node.
+    ///   - machine: The type of the cluster's state machine, as registered on the node.
+    ///   - consistency: How current the state must be. The default is linearizable. With `leader`, this node's member
+    ///     must be the leader.
+    ///   - timeout: How long to wait for the requested consistency, excluding the node's startup. The default is 5
+    ///     seconds.
+    ///   - body: A closure that receives the state machine and the context of the query.
+    /// - Throws: Any error that `body` throws, or `FlotillaError` with these codes:
+    ///   - `unknownCluster` if the node hosts no member of the cluster.
+    ///   - `notLeader` if the consistency is `leader` and the member is not the leader, or if the consistency is
+    ///     `consistent` and no leader was known in time.
+    ///   - `timeout` if no majority responded in time.
+    ///   - `halted` if the state machine has failed.
+    ///   - `busy` if the state machine is being restored from a snapshot.
+    ///   - `invalidArgument` if the state machine has a different type.
+    ///   - `shuttingDown` if the node is stopping.
     public func query<Machine: StateMachine, Answer: Sendable>(
         _ cluster: ClusterName, of machine: Machine.Type = Machine.self, consistency: QueryConsistency = .consistent,
         timeout: Duration = .seconds(5), _ body: @escaping @Sendable (Machine, QueryContext) throws -> Answer
@@ -52,16 +60,16 @@ extension FlotillaNode {
             case .success(let answer): return answer
             case .failure(let refusal):
                 guard refusal.code == .notLeader, consistency == .consistent, deadline > .now else { throw refusal }
-                // Wait until there is a leader, or this node knows it.
+                // Retry until a leader is elected and this node has learned of the leader.
                 try await Task.sleep(for: .milliseconds(20))
             }
         }
     }
 
-    /// Runs a closure on a state machine on the event loop.
+    /// Calls `body` with a member's state machine, on the node's event loop.
     ///
-    /// - Returns: its result, or why the node did not run it.
-    /// - Throws: what the closure throws.
+    /// - Returns: The result of `body`, or the error with which the kernel rejected the query.
+    /// - Throws: Any error that `body` throws, or the reason why the node is not running.
     private func queryState<Answer: Sendable>(
         of cluster: ClusterName, _ consistency: QueryConsistency, patience: Duration,
         _ body: @escaping @Sendable (HostedMachine, QueryContext) throws -> Answer

@@ -10,11 +10,14 @@ import NIOPosix
 import ServiceLifecycle
 import Synchronization
 
-/// A node. It hosts members of any number of clusters, and serves other nodes and clients on one port.
-/// Applications run one with `StoreService`.
+/// A node, which hosts members of any number of clusters and serves clients and other nodes on one port.
 ///
-/// `run` locks the data directory, recovers all members that were there before, and serves until it is stopped. After
-/// it has ended, it may be called again.
+/// Applications usually embed a node through `StoreService`, which creates and runs the node. Use the node to read the
+/// state of a local member directly:
+///
+/// ```swift
+/// let overview = try await node.query(ClusterName("kv"), of: KeyValue.self) { machine, _ in machine.overview }
+/// ```
 public final class FlotillaNode: Service {
     /// The node's configuration.
     public let configuration: NodeConfiguration
@@ -26,13 +29,14 @@ public final class FlotillaNode: Service {
     /// The running node, for calls from the same process.
     let handle = NodeHandle()
 
-    /// Creates a node. Call `run` to start it.
+    /// Creates a node, which starts when you call `run()`.
     ///
     /// - Parameters:
-    ///   - machines: the state machines that its members may run.
-    ///   - handlers: the functions that these machines may call, by name (`Effects.call`).
-    ///   - logger: gets changes of the node's state, warnings and errors.
-    ///   - onReady: called with the address that the node listens on, as soon as it serves.
+    ///   - configuration: The node's settings.
+    ///   - machines: The state machines that the node can run.
+    ///   - handlers: The functions that state machines can call with `Effects.call`, by name.
+    ///   - logger: The logger for state changes, warnings and errors.
+    ///   - onReady: Called with the listen address as soon as the node accepts connections.
     @_documentation(visibility: internal)
     public init(
         configuration: NodeConfiguration, machines: MachineRegistry, handlers: [String: MachineHandler] = [:],
@@ -47,16 +51,20 @@ public final class FlotillaNode: Service {
 
     /// Runs the node until the task is cancelled, the service group shuts down gracefully, or the node fails.
     ///
-    /// When it is stopped, it tells the other nodes, and returns once everything that it has accepted is durable and all
-    /// background jobs have ended. It does not wait for a disk that hangs: it throws `hung` if the disk completes no
-    /// operation of the write-ahead log for `KernelConfiguration.diskHangLimit`, or none of a job for three times as
-    /// long.
+    /// The node locks its data directory, recovers its members, and then serves requests. You can call this method
+    /// again after the previous call has finished.
     ///
-    /// - Throws:
-    ///   - `StorageError` if the data directory is locked, damaged or belongs to another node, if a setting makes no
-    ///     sense, or if a write fails. With the code `hung`, threads that wait for the disk are left behind, and the
-    ///     directory may stay locked: end the process then.
-    ///   - `FlotillaError` if the node can't listen on its address, or two of its machines have one name.
+    /// On shutdown, the node notifies the other nodes. The method returns when all accepted writes are durable and all
+    /// background jobs have finished.
+    ///
+    /// The node does not wait indefinitely for an unresponsive disk. The method throws `hung` if the write-ahead log
+    /// completes no operation for `KernelConfiguration.diskHangLimit`, or if background jobs complete no operation for
+    /// three times as long. Exit the process after this error, because threads remain blocked on the disk and the data
+    /// directory may remain locked.
+    ///
+    /// - Throws: `StorageError` if a setting is invalid, a write fails, the disk hangs, or the data directory is
+    ///   locked, is corrupted or belongs to another node. `FlotillaError` if the node cannot listen on its address, or
+    ///   if two state machines are registered under the same name.
     public func run() async throws {
         handle.setStarting()
         do { try await serve() } catch {
@@ -72,7 +80,7 @@ public final class FlotillaNode: Service {
         let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         let storage: NodeStorage
         do { storage = try await open(on: threads.background) } catch {
-            // Their only task has ended, so this does not block for long.
+            // The only task on these threads has finished, so this call blocks only briefly.
             threads.stop()
             await shutDown(group)
             throw error
@@ -84,9 +92,9 @@ public final class FlotillaNode: Service {
                 on: "data directory \(storage.directory.path)", { threads.stop() }, progress: { storage.files.progress }
             )
         }
-        // Only now, because jobs report their results to the event loop.
+        // Stop the event loop after the job threads, because jobs report their results to the event loop.
         await shutDown(group)
-        // Last, since whoever gets the lock must be alone with the files.
+        // Unlock last, because the next owner of the lock needs exclusive access to the files.
         failure = await step(after: failure) { try await storage.unlock(jobTimeout) }
         if let failure { throw failure }
     }
@@ -121,7 +129,8 @@ public final class FlotillaNode: Service {
         var walConfiguration = WALThread.Configuration(
             settings: storage.settings, mode: storage.mode, nodeID: storage.directory.nodeID, start: storage.start)
         walConfiguration.files = storage.files
-        // The log may also fail after the node was asked to stop, when nobody waits for `ended` any more.
+        // Record the error separately, because the write-ahead log can also fail during shutdown, after `ended` has
+        // completed.
         let logFailure = Mutex<StorageError?>(nil)
         let wal = WALThread(
             walConfiguration, background: threads.logFiles,
@@ -141,7 +150,7 @@ public final class FlotillaNode: Service {
                 ended: ended)
             handle.setRunning(NodeHandle.Running(address: address, loop: loop, runtime: runtime))
             follower = Task { [handle] in
-                // What is found too late is for nobody.
+                // Ignore changes that are detected after the node has begun to stop.
                 await security.follow { change in if !Task.isCancelled { _ = handle.execute { $0.take(change) } } }
             }
             onReady(address)
@@ -150,12 +159,12 @@ public final class FlotillaNode: Service {
             failure = error
             ended.fail(error)
         }
-        // Nobody waits for it, as its files may be on a disk that hangs.
+        // Do not await the task, because it may be reading certificates or the access file from an unresponsive disk.
         follower?.cancel()
         handle.setEnded(failure ?? FlotillaError(.shuttingDown, "node \(configuration.name) was stopped"))
         await stop(listener, runtime: runtime)
         failure = await step(after: failure) {
-            // Makes everything durable that was handed to the log.
+            // Stopping the write-ahead log makes all submitted records durable.
             try await logTimeout.run(
                 on: "write-ahead log \(storage.settings.directory)", { wal.stop() },
                 progress: { wal.completedOperations })
@@ -183,7 +192,8 @@ public final class FlotillaNode: Service {
 
     // MARK: Start
 
-    /// Binds the port without accepting connections yet. So an address in use is noticed before the kernel is created.
+    /// Binds the port without accepting connections yet, so that an address conflict is detected before the kernel is
+    /// created.
     private func listen(
         on loop: any EventLoop, runtime: NIOLoopBoundBox<NodeRuntime?>
     ) async throws -> any Channel {
@@ -236,7 +246,8 @@ public final class FlotillaNode: Service {
         let (configuration, machines, logger) = (configuration, machines, logger)
         try await loop.submit {
             guard let recovered = storage.recovered.take(), let applyMark = storage.applyMark.take() else { return }
-            // The handler for traps needs a stack of its own: a state machine may overflow this thread's.
+            // The signal handler for traps needs an alternate stack, because a state machine may overflow this thread's
+            // stack.
             if configuration.handlesTraps { flotilla_take_signal_stack() }
             let kernel = Kernel(
                 identity: identity, start: directoryStart,
@@ -268,7 +279,8 @@ public final class FlotillaNode: Service {
         return listening
     }
 
-    /// The node cannot know which of its host's addresses other hosts can reach, so it does not guess.
+    /// Logs a warning if the node advertises a wildcard address. The node does not choose another address, because it
+    /// cannot know which of the host's addresses are reachable from other hosts.
     private func warnOfWildcard(_ address: NodeAddress) {
         guard address.host.allSatisfy("0.:".contains) else { return }
         logger.warning(
@@ -278,7 +290,7 @@ public final class FlotillaNode: Service {
             """)
     }
 
-    // MARK: End
+    // MARK: Shutdown
 
     private func waitForEnd(of ended: EventLoopPromise<Void>) async throws {
         try await withTaskCancellationOrGracefulShutdownHandler {
@@ -288,7 +300,7 @@ public final class FlotillaNode: Service {
         }
     }
 
-    /// Tells the other nodes, and closes the listener.
+    /// Notifies the other nodes of the shutdown, and closes the listener.
     private func stop(_ listener: any Channel, runtime: NIOLoopBoundBox<NodeRuntime?>) async {
         do {
             try await listener.eventLoop.submit { runtime.value?.stop() }.get()
@@ -298,13 +310,15 @@ public final class FlotillaNode: Service {
 
     private var logTimeout: DiskTimeout { DiskTimeout(limit: configuration.kernel.diskHangLimit) }
 
-    /// Longer, because a single operation can fill a whole log file with zeros.
+    /// The timeout for background jobs. It is longer than `logTimeout`, because a single operation can fill a whole
+    /// write-ahead log file with zeros.
     private var jobTimeout: DiskTimeout { DiskTimeout(limit: configuration.kernel.diskHangLimit * 3) }
 
-    /// Takes a step of the end, unless the disk hangs. Then the threads that wait for it are left behind.
+    /// Runs one step of the shutdown. Skips the step if the disk hangs, which abandons the threads that are blocked on
+    /// the disk.
     ///
-    /// - Parameter failure: why the node ends; `nil` if it was stopped.
-    /// - Returns: the error to report. That is the first one, unless the disk hangs.
+    /// - Parameter failure: The error so far, or `nil` during a normal shutdown.
+    /// - Returns: The error to report. The first error is kept, except that a `hung` error takes precedence.
     private func step(after failure: (any Error)?, _ body: () async throws -> Void) async -> (any Error)? {
         if let failure, failure.mayHang { return failure }
         do { try await body() } catch {
@@ -318,12 +332,13 @@ public final class FlotillaNode: Service {
 }
 
 extension Error {
-    /// Whether threads of the node may be stuck in system calls for ever. They are left behind then.
+    /// Whether the node's threads may be blocked in system calls indefinitely. The shutdown does not wait for such
+    /// threads.
     fileprivate var mayHang: Bool { (self as? StorageError)?.code == .hung }
 }
 
 extension Channel {
-    /// Has a listener accept no connections for a while.
+    /// Pauses or resumes accepting connections on a listening channel.
     fileprivate func pauseAccepting(_ isPaused: Bool) {
         // This fails only on a listener that is closing.
         try? syncOptions?.setOption(.autoRead, value: !isPaused)
@@ -332,7 +347,7 @@ extension Channel {
 }
 
 extension StorageError {
-    /// The same error. If the disk hangs, it names the directory.
+    /// Adds the write-ahead log's directory to the message of a `hung` error. Returns other errors unchanged.
     fileprivate func naming(logOf directory: String) -> StorageError {
         code == .hung ? StorageError(code, "write-ahead log \(directory): \(message)") : self
     }

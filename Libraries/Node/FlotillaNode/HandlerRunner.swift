@@ -1,15 +1,18 @@
 import FlotillaMachine
 import Logging
 
-/// A function that state machines can call on a node (`Effects.call`).
+/// A function that is registered on a node, and that state machines call with `Effects.call`.
 ///
-/// Calls of one handler run one after the other, in the order of the effects, and apart from the servers. The node only
-/// logs what a handler throws. Calls that are still waiting when the node stops are lost; the running one is cancelled.
+/// Each handler runs in its own task, so members do not wait for the handler. Calls to one handler run sequentially, in
+/// the order of the effects. If a handler throws, the node logs the error and does not retry the call.
+///
+/// Up to 65,536 calls can wait for each handler. The node drops further calls and logs a warning. When the node stops,
+/// it cancels the running call and discards the waiting calls.
 public typealias MachineHandler = @Sendable (HandlerCall) async throws -> Void
 
 /// Calls the handlers of a node.
 final class HandlerRunner: Sendable {
-    /// The most waiting calls of one handler. The node drops further calls and logs that.
+    /// The maximum number of queued calls for each handler. The node drops further calls and logs a warning.
     private static let waitingMax = 65_536
 
     private let inboxes: [String: AsyncStream<HandlerCall>.Continuation]
@@ -26,7 +29,7 @@ final class HandlerRunner: Sendable {
             tasks.append(
                 Task {
                     for await call in calls {
-                        // A cancelled stream still gives what waits in it.
+                        // An `AsyncStream` still yields its buffered elements after cancellation.
                         if Task.isCancelled { return }
                         do { try await handler(call) } catch {
                             logger.warning("handler '\(name)' failed for \(call.server): \(error)")

@@ -2,60 +2,98 @@ import FlotillaKernel
 import FlotillaStorage
 import FlotillaWire
 
-/// The configuration of a node. `FlotillaNode.run` checks the limits.
+/// The settings of a node.
+///
+/// To change the settings of an embedded node, pass a `configure` closure to `StoreService`:
+///
+/// ```swift
+/// let store = try StoreService(at: "10.0.0.1:7401", in: "/var/lib/app") { configuration in
+///     configuration.walDirectory = "/mnt/fast/wal"
+///     configuration.certsDirectory = "/etc/app/certs"
+/// }
+/// ```
+///
+/// The node validates the settings when it starts. `FlotillaNode.run()` throws `StorageError` if a setting is invalid.
 public struct NodeConfiguration: Sendable {
-    /// The node's name, unique among the nodes that it is connected with. A data directory belongs to one name for
-    /// good.
+    /// The node's name, which must be unique in the fleet.
+    ///
+    /// A data directory permanently belongs to the name with which it was created.
     public var name: NodeName
-    /// The address to listen on. With port 0, the system chooses one.
+    /// The address to listen on. With port 0, the operating system chooses a free port.
     public var listen: NodeAddress
     /// A socket that is bound to `listen` already.
     package var reservedPort: ReservedPort?
-    /// The address that other nodes and clients use, if it differs from `listen`. `nil` by default.
+    /// The address at which other nodes and clients connect to this node.
+    ///
+    /// The default, `nil`, advertises the ``listen`` address. Set this property if other hosts cannot connect to that
+    /// address, for example because it is `0.0.0.0`.
     public var advertise: NodeAddress?
-    /// The directory of the node's data. It is created if it does not exist.
+    /// The path of the node's data directory. The node creates the directory if it does not exist.
     public var dataDirectory: String
-    /// A separate directory for the write-ahead log, for example on another disk. By default (`nil`), `wal` in the data
-    /// directory.
+    /// A separate directory for the write-ahead log, for example on another disk.
+    ///
+    /// The default, `nil`, uses the subdirectory `wal` of the data directory.
     public var walDirectory: String?
-    /// Other nodes to connect to; none by default. This says nothing about membership, which is in the clusters'
-    /// configurations.
+    /// The other nodes that this node connects to when it starts.
+    ///
+    /// The list does not affect cluster membership, which each cluster stores in its own configuration. The default is
+    /// empty.
     public var peers: [(name: NodeName, address: NodeAddress)]
-    /// The size of a write-ahead log file in bytes; 64 MiB by default. A multiple of 4096, at most 4 GiB, with room for
-    /// four of the longest commands.
+    /// The size of each write-ahead log file, in bytes.
+    ///
+    /// The size must be a multiple of 4,096, at most 4 GiB, and large enough for four commands of the maximum size. The
+    /// default is 64 MiB.
     public var walFileBytes = 64 << 20
-    /// The most bytes of all write-ahead log files; 8 GiB by default. Beyond that, the node refuses commands as `busy`.
-    /// It must have room for `walPreparedFiles` and one more.
+    /// The maximum total size of the write-ahead log files, in bytes.
+    ///
+    /// At the limit, the node rejects commands with `busy`. The value must be at least
+    /// `(walPreparedFiles + 1) * walFileBytes`. The default is 8 GiB.
     public var walTotalBytes = 8 << 30
-    /// How many write-ahead log files are created ahead of their use; 2 by default, 1 to 64.
+    /// The number of write-ahead log files that the node preallocates, from 1 to 64. The default is 2.
     public var walPreparedFiles = 2
-    /// The most entries in a segment; 32,768 by default, at most 2^24.
+    /// The maximum number of entries in each segment file of a member's Raft log.
+    ///
+    /// Valid values range from 1 to 16,777,216. The default is 32,768.
     public var segmentMaxEntries = 32_768
-    /// The most bytes of entries in a segment; 64 MiB by default, at most 1 GiB. A single longer entry is stored all
-    /// the same.
+    /// The maximum total size of the entries in each segment file, in bytes.
+    ///
+    /// A single entry that exceeds the limit is still stored. The default is 64 MiB, and the highest valid value is 1
+    /// GiB.
     public var segmentMaxBytes = 64 << 20
-    /// How writes to the write-ahead log are made durable; `auto` by default, which chooses the best method for the
-    /// file system.
+    /// The method that makes writes to the write-ahead log durable.
+    ///
+    /// The default, `auto`, chooses the best method for the file system.
     public var walSyncMethod = WALSyncMethod.auto
-    /// The directory with the node's certificate and key, and with the authorities that it believes: `tls.crt`, `tls.key` and
-    /// `ca.crt`, as `flotilla certs` makes them. `nil` by default: connections are not encrypted, and whoever reaches the port can
-    /// do everything. The files may change while the node runs.
+    /// The directory that contains the node's TLS certificate, its private key and the trusted CA certificates.
+    ///
+    /// The files are named `tls.crt`, `tls.key` and `ca.crt`, and `flotilla certs` creates them. The node reloads the
+    /// files when they change.
+    ///
+    /// With the default, `nil`, connections are not encrypted, and any client that can reach the port has full access.
     public var certsDirectory: String?
-    /// Whether the port takes encrypted connections. `nil` by default: only such ones if there is a `certsDirectory`, and none
-    /// otherwise.
+    /// Whether the node accepts or requires TLS connections.
+    ///
+    /// The default, `nil`, means ``TLSMode/require`` if ``certsDirectory`` is set, and ``TLSMode/off`` otherwise. Every
+    /// mode except `off` needs a `certsDirectory`.
     public var tls: TLSMode?
-    /// A file that says what clients may do, by the names in their certificates. `nil` by default: everything. It may change
-    /// while the node runs.
+    /// The path of a file that grants permissions to clients, based on the names in their certificates.
+    ///
+    /// The setting needs a ``certsDirectory``, and the node enforces the permissions only in the mode
+    /// ``TLSMode/require``. The node reloads the file when it changes. With the default, `nil`, every client has full
+    /// access.
     public var accessFile: String?
-    /// Whether the node installs signal handlers for crashes; `true` by default. With them a trap in a query fails only that
-    /// query, and the node notes at once which command has crashed it. Without them every trap ends the process.
+    /// Whether the node installs signal handlers for runtime traps in state machines.
+    ///
+    /// With the handlers, a trap in a query fails only that query, and the node immediately records which command
+    /// caused a crash. Without the handlers, every trap terminates the process. The default is `true`.
     public var handlesTraps = true
-    /// Whether the process runs only this node. The node then trims the heap, and counts all resident memory as its own.
+    /// Whether the process runs only this node. If so, the node returns free heap memory to the operating system, and
+    /// counts all resident memory as its own.
     package var ownsProcess = false
-    /// Timeouts, limits and policies of the kernel.
+    /// The node's advanced timeouts, limits and policies.
     public var kernel = KernelConfiguration()
 
-    /// A configuration with these values, and defaults for everything else.
+    /// Creates a configuration with the given values, and defaults for all other settings.
     public init(
         name: NodeName, listen: NodeAddress, dataDirectory: String,
         peers: [(name: NodeName, address: NodeAddress)] = []

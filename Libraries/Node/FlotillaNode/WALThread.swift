@@ -2,10 +2,10 @@ import FlotillaStorage
 import FlotillaWire
 import Synchronization
 
-/// The thread that owns a node's write-ahead log.
+/// The thread that writes a node's write-ahead log.
 ///
-/// The event loop hands over records and goes on. While one batch is being made durable, the next one gathers in the
-/// inbox. Files are created on a background thread.
+/// The event loop submits records without waiting. While the thread makes one batch durable, the next batch accumulates
+/// in the inbox. A separate background thread creates the log files.
 @_documentation(visibility: internal)
 public final class WALThread: Sendable {
     /// The configuration of the thread.
@@ -16,14 +16,14 @@ public final class WALThread: Sendable {
         public var mode: WALWriteMode
         /// The node that owns the log.
         public var nodeID: NodeID
-        /// Where recovery has ended.
+        /// The position at which recovery finished and writing resumes.
         public var start: WALStart
         /// How long the log must be idle before the last batch is sealed, in nanoseconds; 50 ms by default.
         public var idleNanoseconds: UInt64 = 50_000_000
         /// Creates and removes the log's files.
         var files = AsyncFiles()
 
-        /// A configuration with these parts.
+        /// Creates a configuration with the default idle time.
         public init(settings: WALSettings, mode: WALWriteMode, nodeID: NodeID, start: WALStart) {
             self.settings = settings
             self.mode = mode
@@ -37,12 +37,13 @@ public final class WALThread: Sendable {
         var records: [WALRecord] = []
         var preparations: [Result<PreparedFile, FileSystemError>] = []
         var removals: [Result<Int, FileSystemError>] = []
-        /// Deleted servers that new files need not mention. This does not wake the log.
+        /// Deleted members whose deletion no longer has to be recorded in new log files. Adding a member does not wake
+        /// the thread.
         var settledDeletions: [ServerUID] = []
         var stopping = false
         var ended = false
 
-        /// Whether there is new work. A stop that the log already knows of does not count.
+        /// Returns whether the thread has new work. A stop request is new only if `stopKnown` is `false`.
         func hasNews(stopKnown: Bool) -> Bool {
             !records.isEmpty || !preparations.isEmpty || !removals.isEmpty || (stopping && !stopKnown)
         }
@@ -60,9 +61,9 @@ public final class WALThread: Sendable {
     /// Starts the thread.
     ///
     /// - Parameters:
-    ///   - background: creates and removes files. It must be stopped after this thread.
-    ///   - durable: called on the log's thread after each durable batch and each change of status.
-    ///   - failure: called once, on the log's thread, if the log fails. Nothing is durable after that, and the node
+    ///   - background: The thread that creates and removes log files. Stop that thread after this thread.
+    ///   - durable: Called on the log's thread after each durable batch and each change of status.
+    ///   - failure: Called once, on the log's thread, if the log fails. No further records become durable, and the node
     ///     must stop.
     public init(
         _ configuration: Configuration, background: BackgroundThread,
@@ -81,8 +82,9 @@ public final class WALThread: Sendable {
         }
     }
 
-    /// Hands over records, and leaves an empty array with room for the next ones. Records keep their order. After the
-    /// end of the log they are dropped.
+    /// Queues records to be written in order, and leaves `records` empty for reuse.
+    ///
+    /// Records that are submitted after the log has stopped or failed are dropped.
     public func submit(_ records: inout [WALRecord]) {
         guard !records.isEmpty else { return }
         inbox.withLock { inbox in
@@ -92,14 +94,15 @@ public final class WALThread: Sendable {
         records.removeAll(keepingCapacity: true)
     }
 
-    /// Tells the log about deleted servers that new files need not mention.
+    /// Tells the log that new files no longer have to record the deletion of these members.
     func forgetDeletions(_ servers: [ServerUID]) { inbox.withLock { $0.settledDeletions += servers } }
 
     /// How many file operations the thread has completed.
     var completedOperations: UInt64 { progress.operations.load(ordering: .relaxed) }
 
-    /// Makes all submitted records durable, closes the log and ends the thread. Blocks. Call it once, neither on the
-    /// log's thread nor from its closures.
+    /// Blocks until all submitted records are durable, the log is closed and the thread has exited.
+    ///
+    /// Call this method once, and never from the log's thread, which also runs the `durable` and `failure` callbacks.
     public func stop() {
         inbox.withLock { $0.stopping = true }
         thread.join()

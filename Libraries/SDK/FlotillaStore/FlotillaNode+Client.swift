@@ -3,14 +3,14 @@ import FlotillaNode
 import FlotillaWire
 
 extension FlotillaNode {
-    /// Waits until this node serves, and connects a client to it in the same process. The caller does not need to know
-    /// the node's port.
+    /// Waits until this node accepts connections, and returns a client that is connected to the node.
     ///
-    /// The node is the client's home (`ClientConfiguration.home`), unless the configuration names another. The client
-    /// finds the other nodes through it, and uses the node's certificate unless it has its own. It must be shut down like
-    /// any other client.
+    /// You do not need to know the node's port. The client discovers the other nodes through this node. Call
+    /// `shutdown()` on the client when you no longer need it.
     ///
-    /// - Throws: as `address()` and `FlotillaClient.connect`.
+    /// - Parameter configuration: The client's settings. If `home` is `nil`, this node becomes the client's home. If
+    ///   `certsDirectory` is `nil`, the client uses the node's certificate.
+    /// - Throws: The same errors as `address()` and `FlotillaClient.connect`.
     public func makeClient(
         configuration: ClientConfiguration = ClientConfiguration()
     ) async throws -> FlotillaClient {

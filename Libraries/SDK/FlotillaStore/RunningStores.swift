@@ -8,13 +8,13 @@ import Synchronization
     import Darwin
 #endif
 
-/// The stores that this process is running or starting, by data directory. There is at most one for each.
+/// The stores that this process is running or starting. Each data directory has at most one store.
 enum RunningStores {
     private static let tasks = Mutex<[String: Task<StoreNode, any Error>]>([:])
 
-    /// Starts a store, unless one is running or starting on the same directory.
+    /// Starts a store, unless a store is already running or starting in the same directory.
     ///
-    /// - Returns: the task that starts the store, and whether this call has made it.
+    /// - Returns: The task that starts the store, and whether this call created the task.
     static func claim(
         _ place: String, _ start: @escaping @Sendable () async throws -> StoreNode
     ) -> (starting: Task<StoreNode, any Error>, isOwn: Bool) {
@@ -26,7 +26,7 @@ enum RunningStores {
         }
     }
 
-    /// Frees the directory. Must be called once for each store that was started, when its node has ended.
+    /// Releases the claim on a directory. Call this once for each started store, after the store's node has stopped.
     static func leave(_ place: String) { tasks.withLock { $0[place] = nil } }
 
     /// The canonical path of a directory, which does not have to exist yet.
@@ -36,7 +36,7 @@ enum RunningStores {
             return String(cString: resolved)
         }
         let parts = path.split(separator: "/")
-        // The current directory may be deleted, and then has no path.
+        // Stop the recursion at ".", which `realpath` cannot resolve if the current directory has been deleted.
         guard let last = parts.last, path != "." else { return path }
         let parent = parts.dropLast().joined(separator: "/")
         let above = place(of: path.hasPrefix("/") ? "/\(parent)" : parent.isEmpty ? "." : parent)

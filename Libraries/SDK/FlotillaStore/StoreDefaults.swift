@@ -3,18 +3,18 @@ import FlotillaText
 import FlotillaWire
 import Foundation
 
-/// Default settings for the node of a store, from the environment variables that `flotilla-node` has too.
+/// Reads the default settings of a store's node from the same environment variables that `flotilla-node` uses.
 struct StoreDefaults {
-    /// Tests replace it.
+    /// The environment variables. Tests substitute their own values.
     var environment = ProcessInfo.processInfo.environment
 
-    /// What is to be said of variables that have no effect.
+    /// Warnings about environment variables that are set but have no effect.
     var notes: [String] { VariableReader.storeNode.notes(on: environment) }
 
-    /// Makes a configuration from the given values, and takes missing ones from the environment.
+    /// Creates a configuration from the arguments, and reads missing values from the environment.
     ///
-    /// - Throws: `FlotillaError` with `invalidArgument` and the name of a variable or an argument that has no valid value; `NameError`
-    ///   if no name can be made from the address.
+    /// - Throws: `FlotillaError` with the code `invalidArgument` if a variable or an argument is invalid. The message
+    ///   names the variable or argument. Throws `NameError` if no valid node name can be derived from the address.
     func configuration(name: NodeName?, listen: NodeAddress?, directory: String?) throws -> NodeConfiguration {
         let listen =
             try listen ?? setting("FLOTILLA_LISTEN") { try TypedText.address($0) }

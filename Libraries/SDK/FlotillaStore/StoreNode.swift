@@ -8,20 +8,23 @@ import Logging
 import NIOCore
 import Synchronization
 
-/// A store, and a node in this process that runs it.
+/// A node that runs in this process, together with the store that the node hosts.
+///
+/// A store is a cluster that starts on a single node and grows as other nodes join:
 ///
 /// ```swift
-/// let mine = try await StoreNode.start(in: "/var/lib/app", listen: try NodeAddress("10.0.0.5:7401"))
-/// if isFirstStart { try await mine.store.join(try NodeAddress("10.0.0.4:7401")) }
-/// let values = mine.store.client.cluster(mine.store.id, of: KeyValue.self)
+/// let local = try await StoreNode.start(in: "/var/lib/app", listen: NodeAddress("10.0.0.5:7401"))
+/// if isFirstStart { try await local.store.join(NodeAddress("10.0.0.4:7401")) }
+/// let values = local.store.client.cluster(local.store.id, of: KeyValue.self)
 /// ```
 ///
-/// A node joins once, when it is new, and is still a member when it is started again. Don't have it join at every start:
-/// `join` leaves the store that the node has, and the other node may have lost its disk and begun an empty store.
+/// - Important: Call `join` only when the node is new. The node remains a member across restarts. Joining at every
+///   start is unsafe, because `join` discards the node's current store, and the other node may have lost its data
+///   directory and started an empty store.
 public final class StoreNode: Sendable {
     /// The store, accessed through this node.
     public let store: Store
-    /// The node. It also runs closures on the state of its state machines.
+    /// The embedded node. Use its `query` method to read the state of a state machine directly.
     public let node: FlotillaNode
     private let running: Task<Void, any Error>
     private let stopping = Atomic(false)
@@ -32,31 +35,35 @@ public final class StoreNode: Sendable {
         self.running = running
     }
 
-    /// Runs a node on a data directory, and starts a store on it. An existing store keeps its data. Otherwise a new one
-    /// starts, with this node as its only member.
+    /// Starts a node in this process, and starts a store on the node.
     ///
-    /// If this process already runs a store on the directory, that one is returned, and started again if it was
-    /// stopped. Its node keeps its settings, whatever is given here.
+    /// An existing store keeps its data. If the data directory has no store, the call creates a store with this node as
+    /// its only member.
+    ///
+    /// If this process already runs a store in the directory, the call returns the existing instance, and restarts the
+    /// store if it was stopped. The existing node keeps its settings.
     ///
     /// - Parameters:
-    ///   - directory: the node's data directory; `nil` for `FLOTILLA_DATA_DIR` from the environment, or else
-    ///     `flotilla-` and the node's name, in the current directory.
-    ///   - listen: the address on which the node listens; with port 0 the system chooses one. `nil` for
-    ///     `FLOTILLA_LISTEN`, or else `127.0.0.1:7401`. Other nodes and clients are told this address, so with `0.0.0.0`
-    ///     have `configure` set `advertise`, and give each node a `name`.
-    ///   - name: the name of the node; `nil` for `FLOTILLA_NAME`, or else a name made from the address, which must then
-    ///     stay the same.
-    ///   - id: the name of the store; `nil` for `Store.defaultID()`.
-    ///   - machines: the state machines that the node can run; by default those that ship with Flotilla.
-    ///   - handlers: the handlers that state machines can call, by name.
-    ///   - machine: the name of a new store's state machine.
-    ///   - settings: the encoded configuration of a new store's state machine.
-    ///   - timeout: the limit for starting the store, including its election; `nil` for 5 seconds. If the store is
-    ///     running by then but has no leader, because other members are not up yet, the call returns all the same. Use
-    ///     `store.waitForLeader` to wait.
-    ///   - configure: can change the other settings of the node.
-    /// - Throws: as `FlotillaNode.run` and `Store.start`; also `FlotillaError` with `invalidArgument` if an environment
-    ///   variable has no valid value, or this process runs a store of another name on the directory.
+    ///   - directory: The node's data directory. The default is the environment variable `FLOTILLA_DATA_DIR` if set,
+    ///     and otherwise `flotilla-NAME` in the current directory, where `NAME` is the node's name.
+    ///   - listen: The address to listen on. Port 0 selects a free port. The default is `FLOTILLA_LISTEN` if set, and
+    ///     otherwise `127.0.0.1:7401`. The node advertises this address to other nodes and to clients. If you listen on
+    ///     `0.0.0.0`, set `advertise` in `configure`, and give each node a `name`.
+    ///   - name: The name of the node. The default is `FLOTILLA_NAME` if set. Otherwise the name is derived from the
+    ///     listen address, which must then never change.
+    ///   - id: The name of the store. The default is `Store.defaultID()`.
+    ///   - machines: The state machines that the node can run. The default is the built-in state machines.
+    ///   - handlers: The functions that state machines can call with `Effects.call`, by name.
+    ///   - machine: The registered name of the state machine for a new store.
+    ///   - settings: The encoded configuration of the state machine for a new store.
+    ///   - timeout: The time limit for starting the store and electing a leader. The default is 5 seconds. The call
+    ///     also succeeds if the store is running but has no leader by then, because other members may not be up yet.
+    ///     Use `store.waitForLeader` to wait for a leader.
+    ///   - logger: The logger for the node's messages.
+    ///   - configure: A closure that changes the node's other settings before the node starts.
+    /// - Throws: `FlotillaError` with the code `invalidArgument` if an environment variable is invalid, or if this
+    ///   process runs a store with a different name in the directory. Also the errors of `FlotillaNode.run` and
+    ///   `Store.start`.
     public static func start(
         in directory: String? = nil, listen: NodeAddress? = nil, name: NodeName? = nil, id: ClusterName? = nil,
         machines: MachineRegistry = .shipped, handlers: [String: MachineHandler] = [:], machine: String = "kv",
@@ -86,7 +93,8 @@ public final class StoreNode: Sendable {
                     starting.cancel()
                 }
             }
-            // A store that could not be started, or is being stopped, has freed its directory by now.
+            // If the existing store failed to start or was stopping, it has released the directory by now, so claim it
+            // again.
             guard case .success(let found) = await starting.result, await !found.isEnding() else { continue }
             guard found.store.id == id else {
                 throw FlotillaError(
@@ -97,7 +105,7 @@ public final class StoreNode: Sendable {
         }
     }
 
-    /// Starts a node in a task of its own, and the store on it.
+    /// Runs a node in an unstructured task, and starts the store on the node.
     private static func run(
         _ node: FlotillaNode, at place: String, _ id: ClusterName, _ begin: (Store) async throws -> Void
     ) async throws -> StoreNode {
@@ -122,16 +130,18 @@ public final class StoreNode: Sendable {
         }
     }
 
-    /// Whether the node is being stopped. Waits for its end then.
+    /// Returns whether `stop` has been called. If so, first waits until the node has stopped.
     private func isEnding() async -> Bool {
         guard stopping.load(ordering: .relaxed) else { return false }
         _ = await running.result
         return true
     }
 
-    /// Stops the store and its node, for all who use them.
+    /// Shuts down the store's client and stops the node.
     ///
-    /// - Throws: the error that had ended the node before, if there was one.
+    /// All callers of `start` with the same directory share one instance, so the node stops for all of them.
+    ///
+    /// - Throws: The node's error, if the node failed before or during the shutdown.
     public func stop() async throws {
         stopping.store(true, ordering: .relaxed)
         await store.shutdown()

@@ -3,64 +3,100 @@ import Logging
 import NIOCore
 import NIOPosix
 
-/// The settings of a client. The defaults suit nodes in one data centre.
+/// The settings of a client.
+///
+/// The defaults suit nodes that run in one data centre. Change the settings before you connect:
+///
+/// ```swift
+/// var configuration = ClientConfiguration()
+/// configuration.timeout = .seconds(10)
+/// configuration.certsDirectory = "/etc/app/certs"
+/// let client = try await FlotillaClient.connect(to: "10.0.0.1:7401", configuration: configuration)
+/// ```
+///
+/// All durations and limits must be positive. `connect` throws `FlotillaError` with the code `invalidArgument` if a
+/// setting is out of range.
 public struct ClientConfiguration: Sendable {
-    /// The limit for a whole call, redirects and retries included, if the call does not give its own. 5 seconds by
-    /// default.
-    public var timeout: Duration = .seconds(5)
-    /// The limit for opening a connection, including the node's welcome. 2 seconds by default.
-    public var connectTimeout: Duration = .seconds(2)
-    /// The first upper bound for the random pause before a retry; it doubles with each retry. 20 milliseconds by
-    /// default.
-    public var minimumBackOff: Duration = .milliseconds(20)
-    /// The highest upper bound for such a pause. 1 second by default.
-    public var maximumBackOff: Duration = .seconds(1)
-    /// How many connections the client keeps to each node, 1 to 64. 1 by default; more seldom help, since throughput
-    /// falls with the number of sockets.
-    public var connectionsPerNode = 1
-    /// How many commands and queries may be in flight to all clusters together. 8,192 by default. When they are used
-    /// up, clusters that have few of them get 3 % more.
-    public var openCommands = Limits.openCommandsPerConnection
-    /// How many bytes of commands and queries may be in flight; a single longer one may be, too. 32 MiB by default.
-    public var openCommandBytes = Limits.openCommandBytesPerConnection
-    /// Whether commands belong to a session of their cluster, which applies each of them only once. The client can then
-    /// send them again after a failure. `true` by default.
+    /// The time limit for a call that does not specify its own timeout.
     ///
-    /// Otherwise a command that was sent and not answered fails with `outcomeUnknown` as soon as the connection is
-    /// lost. But the first command to a cluster does not have to wait for a session.
+    /// The limit covers the whole call, including redirects and retries. The default is 5 seconds.
+    public var timeout: Duration = .seconds(5)
+    /// The time limit for opening a connection, including the handshake with the node. The default is 2 seconds.
+    public var connectTimeout: Duration = .seconds(2)
+    /// The upper bound of the random delay before the first retry.
+    ///
+    /// The bound doubles with each retry, up to ``maximumBackOff``. The default is 20 milliseconds.
+    public var minimumBackOff: Duration = .milliseconds(20)
+    /// The longest delay before a retry.
+    ///
+    /// The value must be at least ``minimumBackOff``. The default is 1 second.
+    public var maximumBackOff: Duration = .seconds(1)
+    /// The number of connections that the client keeps to each node, from 1 to 64.
+    ///
+    /// The default is 1. More connections rarely help, because throughput decreases as the number of sockets grows.
+    public var connectionsPerNode = 1
+    /// The maximum number of commands and queries in flight, across all clusters.
+    ///
+    /// The default is 8,192, and the highest valid value is 32,768. At the limit, `process` and `query` wait, and a
+    /// ``Pipeline`` rejects submissions. Clusters with few operations in flight may exceed the limit by about 3% in
+    /// total.
+    public var openCommands = Limits.openCommandsPerConnection
+    /// The maximum total size of the commands and queries in flight, in bytes.
+    ///
+    /// A larger command or query is still sent if nothing else is in flight. The default is 32 MiB.
+    public var openCommandBytes = Limits.openCommandBytesPerConnection
+    /// Whether the client uses sessions, so that a retried command is applied only once.
+    ///
+    /// The default is `true`, which lets the client resend commands safely after a failure.
+    ///
+    /// If the value is `false`, a command that is waiting for its reply fails with `outcomeUnknown` as soon as the
+    /// connection is lost. In exchange, the first command to a cluster does not wait for a session to open.
     public var exactlyOnce = true
-    /// How long a cluster keeps a session, with its locks and its messages of queues, after it has last heard of the client;
-    /// 1 second to 1 hour. `nil`, the default, stands for the nodes' `session-lease-seconds`.
+    /// How long a cluster keeps the client's session after the last contact with the client.
+    ///
+    /// When the session expires, the cluster releases the locks and the queue messages that the session holds. Valid
+    /// values range from 1 second to 1 hour. The default, `nil`, uses the nodes' `session-lease-seconds` setting.
     public var sessionLease: Duration?
-    /// The client's own node, such as the one in the same process; `nil` by default. A state machine can have the
-    /// member on that node send messages to the client (`isLocal` of `Effects.send`), and `Replier.local` waits for
-    /// that member. Local queries prefer it.
+    /// The node that is local to the client, such as a node embedded in the same process.
+    ///
+    /// Local queries prefer the member on this node, and ``Replier/local`` waits for that member. A state machine can
+    /// also send messages to the client from that member, by passing `isLocal` to `Effects.send`. The default is `nil`.
     public var home: NodeName?
-    /// The identities of the clusters that are meant by some names. It is needed only for a name that several clusters have
-    /// (`FlotillaError.Code.ambiguousName`). Empty by default.
+    /// The ID of the cluster to use for each ambiguous cluster name.
+    ///
+    /// Add an entry only if calls fail with `ambiguousName`, which means that several clusters have the same name. The
+    /// default is empty.
     public var clusterIDs: [ClusterName: ClusterID] = [:]
-    /// The store of the node at the endpoint. The client looks for it only there and at its members: the node may be about
-    /// to join another store, whose cluster has the same name.
+    /// The name of the store that runs on the client's endpoint. The client looks for this cluster only on the endpoint
+    /// and on the nodes of the store's members, because the node may be about to join a different store with the same
+    /// name.
     package var ownStore: ClusterName?
-    /// How long a leader may leave everything unanswered before the client asks the other nodes who leads. A connection
-    /// that is silent for three times as long is replaced. 1 second by default.
+    /// How long a leader may be unresponsive before the client asks the other nodes for the current leader.
+    ///
+    /// The client replaces a connection that is unresponsive for three times as long. The default is 1 second.
     public var suspicionTimeout: Duration = .seconds(1)
-    /// The directory with the client's certificate and key, and with the authorities that it believes: `tls.crt`, `tls.key` and
-    /// `ca.crt`, as `flotilla certs` makes them. `nil` by default: connections are not encrypted. The files may change while the
-    /// client is connected.
+    /// The directory that contains the client's TLS certificate, its private key and the trusted CA certificates.
+    ///
+    /// The files are named `tls.crt`, `tls.key` and `ca.crt`, and `flotilla certs` creates them. The client reloads the
+    /// files when they change. With the default, `nil`, connections are not encrypted.
     public var certsDirectory: String?
-    /// Whether nodes that can't be reached with a certificate are connected without encryption. That is for a client in the process
-    /// of a node that takes both kinds of connections: the other nodes may have no certificates yet.
+    /// Whether the client falls back to an unencrypted connection if it cannot reach a node over TLS. Set for the
+    /// client of an embedded node that accepts both kinds of connection, because the other nodes may not have
+    /// certificates yet.
     package var takesPlainNodes = false
-    /// The client runs on one event loop of this group.
+    /// The event loop group that provides the client's single event loop.
+    ///
+    /// The default is SwiftNIO's shared `MultiThreadedEventLoopGroup.singleton`.
     public var eventLoopGroup: any EventLoopGroup = MultiThreadedEventLoopGroup.singleton
-    /// Logs new and lost connections, and changes of leaders and sessions. Discards everything by default.
+    /// The logger for connection events, leader changes and session changes.
+    ///
+    /// The default logger discards all messages.
     public var logger = Logger(label: "flotilla.client", factory: { _ in SwiftLogNoOpLogHandler() })
 
-    /// Makes a configuration with the defaults.
+    /// Creates a configuration with the default settings.
     public init() {}
 
-    /// Throws `invalidArgument` for settings that make no sense.
+    /// Throws `invalidArgument` if a setting is out of range.
     func check() throws(FlotillaError) {
         guard timeout > .zero, connectTimeout > .zero, suspicionTimeout > .zero else {
             throw FlotillaError(.invalidArgument, "a timeout of the client is not positive")
@@ -87,7 +123,7 @@ public struct ClientConfiguration: Sendable {
 }
 
 extension Duration {
-    /// The same duration for the event loop; at most a century, and 0 for a negative one.
+    /// The duration as a SwiftNIO `TimeAmount`, clamped to the range from zero to 100 years.
     package var timeAmount: TimeAmount {
         let century: Int64 = 3_155_760_000
         let (seconds, attoseconds) = components

@@ -1,29 +1,32 @@
-/// What a client has counted since it was connected.
+/// Statistics about a client's activity since the client was created.
+///
+/// Call `FlotillaClient.counters()` to read the current values.
 public struct ClientCounters: Sendable, Equatable {
-    /// Commands and queries written to a connection, retries included.
+    /// The number of commands and queries written to a connection, including retries.
     public var sent: UInt64 = 0
-    /// Frames with commands or queries written to a connection.
+    /// The number of frames of commands or queries written to a connection. A frame can contain many operations.
     public var framesSent: UInt64 = 0
-    /// Commands and queries that were answered.
+    /// The number of commands and queries for which a result arrived.
     public var answered: UInt64 = 0
-    /// Commands and queries that the client has sent again.
+    /// The number of times that the client retried a command or a query.
     public var retries: UInt64 = 0
-    /// Commands whose outcome is unknown.
+    /// The number of commands that finished with an unknown outcome.
     public var unknowns: UInt64 = 0
-    /// Commands that were submitted without a correlation, and have failed or have an unknown outcome.
+    /// The number of commands that were submitted to a pipeline without a correlation number, and that failed or have
+    /// an unknown outcome.
     public var unnotifiedFailures: UInt64 = 0
-    /// Commands and queries that a node rejected because it had no room. The client sends them again after a pause.
+    /// The number of commands and queries that a node rejected as `busy`. The client retries them after a delay.
     public var busyRejections: UInt64 = 0
-    /// Answers that match no open command or query: late or duplicate ones.
+    /// The number of late or duplicate responses, which matched no pending request.
     public var strayAnswers: UInt64 = 0
-    /// Frames that were skipped because this version does not know their type, or clients don't expect it.
+    /// The number of frames that the client skipped because their type was unknown or not intended for clients.
     public var unknownFrames: UInt64 = 0
-    /// Sessions that were opened.
+    /// The number of sessions that the client opened.
     public var sessionsOpened: UInt64 = 0
-    /// Messages of state machines that were dropped because too many were waiting to be taken.
+    /// The number of messages from state machines that the client dropped because too many messages were unread.
     public var droppedMessages: UInt64 = 0
-    /// Connections that a node has welcomed.
+    /// The number of connections that completed the handshake with a node.
     public var connectionsOpened: UInt64 = 0
-    /// Such connections that were lost, or closed because of invalid data.
+    /// The number of established connections that were lost, or that were closed because of invalid data.
     public var connectionsLost: UInt64 = 0
 }

@@ -2,29 +2,37 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// The member that must have applied a command before `process` returns.
+/// The member that must apply a command before `process(_:replyFrom:timeout:)` returns.
 public enum Replier: Equatable, Sendable {
-    /// The leader, which is the first to apply it.
+    /// The leader, which is the first member to apply a command.
     case leader
-    /// The voter on the client's own node (`ClientConfiguration.home`), or the leader if there is none.
+    /// The voter on the client's ``ClientConfiguration/home`` node, or the leader if there is no such voter.
     case local
-    /// The member on a node, or the leader if there is none.
+    /// The member on the given node, or the leader if that node hosts no member of the cluster.
     case member(NodeName)
 }
 
-/// A command that the leader has appended to its log. It may not be committed yet.
+/// A command that the leader has appended to its Raft log, but that may not be committed yet.
 public struct AppendedCommand: Equatable, Sendable {
-    /// The index and term of its entry.
+    /// The index and term of the command's log entry.
     public var entry: AppliedEntry
-    /// The leader that has appended it.
+    /// The member ID of the leader that appended the command.
     public var server: ServerUID
 }
 
 extension ClusterClient {
-    /// Has the cluster apply a command, and returns once a certain member has applied it too.
+    /// Applies a command, and waits until a specific member has also applied the command.
     ///
-    /// - Throws: as `process(_:timeout:)`. Also `replyGone` if the cluster has applied the command, but the member did
-    ///   not in time or can't be reached, or the task is cancelled by then. Don't send the command again then.
+    /// Use this method when a later local query on that member must see the command's effect.
+    ///
+    /// - Parameters:
+    ///   - command: The command to apply.
+    ///   - replier: The member to wait for.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Returns: The state machine's reply and the command's position in the Raft log.
+    /// - Throws: The same errors as `process(_:timeout:)`. The code is `replyGone` if the cluster applied the command,
+    ///   but the member did not confirm in time, the member is unreachable, or the task was cancelled while waiting for
+    ///   the member. Do not resend the command in that case.
     @discardableResult
     public func process(
         _ command: Machine.Command, replyFrom replier: Replier, timeout: Duration? = nil
@@ -50,10 +58,12 @@ extension ClusterClient {
         return result
     }
 
-    /// Has the leader append a command, and returns at once. Whether the command will be committed is not known yet:
-    /// see `waitUntilApplied(_:on:timeout:)`.
+    /// Appends a command to the leader's Raft log, without waiting for the command to be committed.
     ///
-    /// - Throws: as `process(_:timeout:)`.
+    /// The command can still be lost if the leader changes. To learn the outcome, pass the returned
+    /// ``AppendedCommand/entry`` to `waitUntilApplied(_:on:timeout:)`.
+    ///
+    /// - Throws: The same errors as `process(_:timeout:)`.
     public func append(_ command: Machine.Command, timeout: Duration? = nil) async throws -> AppendedCommand {
         var item = ByteBuffer()
         CommandItem.append(hasSession: client.configuration.exactlyOnce, mode: .afterAppend, into: &item) {
@@ -63,15 +73,18 @@ extension ClusterClient {
         return AppendedCommand(entry: AppliedEntry(index: raw.index, term: raw.term), server: raw.server)
     }
 
-    /// Waits until a member has applied an entry.
+    /// Waits until a member has applied a log entry.
     ///
-    /// - Parameter node: the node of the member; `nil` for the leader.
-    /// - Throws: `FlotillaError`:
-    ///   - `timeout` if the member has not applied the entry in time.
-    ///   - `overwritten` if the log has an entry of another term at this index: the command is never applied.
-    ///   - `outcomeUnknown` if a snapshot has replaced the entry and the leader has changed since, so its term can't be
-    ///     checked.
-    ///   - `unknownMember` if the cluster has no member on that node.
+    /// - Parameters:
+    ///   - entry: The index and term of the entry. A term of zero matches any entry at the index.
+    ///   - node: The node that hosts the member, or `nil` for the leader.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `timeout` if the member has not applied the entry in time. The member may still apply the entry later.
+    ///   - `overwritten` if the log has an entry from another term at this index. The command will never be applied.
+    ///   - `outcomeUnknown` if the term cannot be checked, because the entry was compacted into a snapshot and the
+    ///     leader has changed since.
+    ///   - `unknownMember` if the cluster has no member on `node`.
     public func waitUntilApplied(
         _ entry: AppliedEntry, on node: NodeName? = nil, timeout: Duration? = nil
     ) async throws {
@@ -94,7 +107,7 @@ extension ClusterClient {
         }
     }
 
-    /// Repeats a request until the deadline, since a node answers with `timeout` after a minute at most.
+    /// Repeats a request until the deadline, because a node times out each request after at most one minute.
     private func askUntilApplied(until deadline: NIODeadline, _ ask: () async throws -> ClientResponse) async throws {
         while true {
             do {
@@ -109,10 +122,15 @@ extension ClusterClient {
         }
     }
 
-    /// Reads an entry of a member's log, committed or not.
+    /// Reads an entry from a member's Raft log, whether or not the entry is committed.
     ///
-    /// - Parameter node: the node of the member; `nil` for the leader.
-    /// - Returns: `nil` if the member has no such entry, or a snapshot has replaced it.
+    /// - Parameters:
+    ///   - index: The index of the entry.
+    ///   - node: The node that hosts the member, or `nil` for the leader.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Returns: The entry, or `nil` if the member has no entry at the index or has compacted the entry into a
+    ///   snapshot.
+    /// - Throws: `FlotillaError` with the code `unknownMember` if the cluster has no member on `node`.
     public func entry(at index: LogIndex, on node: NodeName? = nil, timeout: Duration? = nil) async throws -> LogEntry?
     {
         let deadline = client.deadline(timeout)

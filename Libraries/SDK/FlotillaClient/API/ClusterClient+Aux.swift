@@ -3,17 +3,23 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient {
-    /// Sends a command to the auxiliary part of a member's state machine (`StateMachine.handle(_:aux:at:effects:)`),
-    /// and returns the reply. The command does not go into the log.
+    /// Sends an auxiliary command to one member and returns the reply.
+    ///
+    /// The member passes the command to `StateMachine.handle(_:aux:at:effects:)`. Auxiliary commands are not written to
+    /// the Raft log or replicated. The client never resends a command that the member may already have executed.
     ///
     /// - Parameters:
-    ///   - node: the node of the member; `nil` for the leader.
-    ///   - consistent: whether the member must first apply every command that was acknowledged before, as for a
-    ///     consistent query.
-    /// - Throws: `FlotillaError` with `unsupported` if the state machine does not reply, `unknownMember` if the cluster
-    ///   has no member on that node, `replyGone` if the command was carried out but its reply can't be decoded,
-    ///   `outcomeUnknown` if no answer came, or the reason why the member can't be reached. The request is not sent again
-    ///   after it may have been carried out.
+    ///   - command: The auxiliary command.
+    ///   - node: The node that hosts the member, or `nil` for the leader.
+    ///   - consistent: Whether the member must first apply every command that was acknowledged before this call, as for
+    ///     a consistent query.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `unsupported` if the state machine does not reply to the command.
+    ///   - `unknownMember` if the cluster has no member on `node`.
+    ///   - `replyGone` if the member executed the command, but the reply cannot be decoded.
+    ///   - `outcomeUnknown` if no response arrived.
+    ///   - `unreachable` or `noLeader` if the member cannot be reached.
     public func askAux(
         _ command: Machine.AuxCommand, on node: NodeName? = nil, consistent: Bool = false, timeout: Duration? = nil
     ) async throws -> Machine.AuxReply {
@@ -24,8 +30,16 @@ extension ClusterClient {
             what: "the auxiliary command was carried out, but its reply")
     }
 
-    /// Sends a command to the auxiliary part of a member's state machine, and returns once the member has received it.
-    /// Otherwise as `askAux`.
+    /// Sends an auxiliary command to one member, and returns when the member has received the command.
+    ///
+    /// Unlike `askAux(_:on:consistent:timeout:)`, this method does not wait for a reply from the state machine.
+    ///
+    /// - Parameters:
+    ///   - command: The auxiliary command.
+    ///   - node: The node that hosts the member, or `nil` for the leader.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError` with the code `unknownMember` if the cluster has no member on `node`, or
+    ///   `outcomeUnknown` if no response arrived.
     public func tellAux(
         _ command: Machine.AuxCommand, on node: NodeName? = nil, timeout: Duration? = nil
     ) async throws {

@@ -2,12 +2,14 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient {
-    /// Sends a command or a query for a caller without a task. No telemetry sees it.
+    /// Sends an encoded command or query and passes the result to a callback, for callers that do not run in a task.
+    /// The operation bypasses `observer`, so it produces no metrics or spans.
     ///
     /// - Parameters:
-    ///   - consistency: `nil` for a command.
-    ///   - complete: called exactly once: on the client's event loop, or at once if the client refuses. It must not block.
-    /// - Returns: the number for `FlotillaClient.cancel`.
+    ///   - consistency: The consistency of a query, or `nil` for a command.
+    ///   - complete: Called exactly once, on the client's event loop, or synchronously if the client rejects the
+    ///     submission. The callback must not block.
+    /// - Returns: A ticket that identifies the operation to `FlotillaClient.cancel`.
     package func send(
         _ item: ByteBuffer, consistency: QueryConsistency?, deadline: NIODeadline,
         _ complete: @escaping @Sendable (Result<RawResult, any Error>) -> Void

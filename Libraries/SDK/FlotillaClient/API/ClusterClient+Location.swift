@@ -3,21 +3,26 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient {
-    /// Asks the nodes where the cluster is and who leads it, and returns the newest answer.
+    /// Asks the nodes for the cluster's members and leader, and returns the most recent information.
     ///
-    /// It first asks the connected nodes, and if none of them names a leader, all others that can be reached.
+    /// The client asks the connected nodes first. If those nodes know no leader, the client asks all other reachable
+    /// nodes.
     ///
-    /// - Parameter waiting: whether to wait until a leader is known.
-    /// - Throws: `FlotillaError` with `noLeader` if no leader, or without `waiting` no member, was found before the
-    ///   deadline; with `unknownCluster` if no node that can be reached hosts a member; with `forbidden` if none tells the
-    ///   client.
+    /// - Parameters:
+    ///   - waiting: Whether to wait until a leader is known.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `noLeader` if no member was found in time, or if `waiting` is `true` and no leader was found in time.
+    ///   - `unknownCluster` if no reachable node hosts a member.
+    ///   - `forbidden` if the client has no permission to locate the cluster.
     public func location(waiting: Bool = false, timeout: Duration? = nil) async throws -> Located {
         let deadline = client.deadline(timeout)
         var answers: [LocationAnswer] = []
         repeat {
             let first = try await candidates(among: client.connectedNodes(deadline))
             answers = await askAll(first, waiting: waiting, deadline)
-            // The nodes of the cluster that the client knows may not be connected yet.
+            // If the result names a different cluster than the client has used so far, keep searching. The nodes of the
+            // known cluster may not be connected yet.
             if let best = try await best(of: answers), best.leader != nil, try await mayBeKnown(best.cluster) {
                 return best
             }
@@ -38,7 +43,8 @@ extension ClusterClient {
             .noLeader, "no leader of \(name) was known before the deadline: \(try await reasons(of: answers))")
     }
 
-    /// A client for the cluster that has just answered. If another one takes its name, calls fail with `deleted`.
+    /// Returns a client that is bound to the ID of the cluster that was last located under this name. If another
+    /// cluster later takes the name, commands and queries fail with `deleted`.
     package func pinned() async throws -> Self {
         guard identity == nil else { return self }
         var pinned = self
@@ -50,7 +56,7 @@ extension ClusterClient {
         return pinned
     }
 
-    /// Whether the client knows no other cluster than this one by the name.
+    /// Returns `false` if the client has already located a different cluster under this name.
     private func mayBeKnown(_ cluster: ClusterID) async throws(FlotillaError) -> Bool {
         try await client.onLoop { [name] core, complete in
             complete(.success(core.cluster(name).located.map { $0.cluster == cluster } ?? true))
@@ -59,7 +65,8 @@ extension ClusterClient {
 
     private var isOwnStore: Bool { name == client.configuration.ownStore }
 
-    /// The nodes that may be asked. For the client's own store these are only its node and the members.
+    /// Returns the nodes to ask for the cluster's location. For the client's own store, these are only the endpoint and
+    /// the nodes of the store's members.
     private func candidates(
         among nodes: [(address: NodeAddress, node: Hello.Node)]
     ) async throws(FlotillaError) -> [(address: NodeAddress, node: Hello.Node)] {
@@ -70,9 +77,10 @@ extension ClusterClient {
         return nodes.filter { near.contains($0.address) }
     }
 
-    /// The answer with the latest term. Answers that name a leader take precedence.
+    /// Returns the best response, preferring a known leader and a later term. If the two criteria conflict, the
+    /// response that comes later in the list wins.
     private func best(of answers: [LocationAnswer]) async throws(FlotillaError) -> Located? {
-        // The caller reports the failures if no answer is left.
+        // Failures can be ignored here, because the caller reports them if no request succeeded.
         let found = answers.compactMap { answer in
             (try? answer.result.get()).map { (address: answer.address, located: $0) }
         }
@@ -84,9 +92,9 @@ extension ClusterClient {
         }
     }
 
-    /// Why nobody says where the cluster is; `nil` if another try may help.
+    /// Returns a `forbidden` error if every node that might host a member denied access, or `nil` if a retry may help.
     private static func refusal(in answers: [LocationAnswer]) -> FlotillaError? {
-        // A node may have another access file than the others, at least for a moment.
+        // A single denial is not conclusive, because the nodes' access files can differ, at least briefly.
         guard answers.allSatisfy({ $0.hasNoMember || $0.refusal != nil }) else { return nil }
         return answers.lazy.compactMap(\.refusal).first
     }
@@ -97,12 +105,13 @@ extension ClusterClient {
         return (said + silent).joined(separator: "; ")
     }
 
-    /// Asks some nodes where the cluster is. With `waiting`, the first answer that names a leader ends the search.
+    /// Asks the given nodes for the cluster's location concurrently. With `waiting`, ignores all responses after the
+    /// first response that names a leader.
     private func askAll(
         _ nodes: [(address: NodeAddress, node: Hello.Node)], waiting: Bool, _ deadline: NIODeadline
     ) async -> [LocationAnswer] {
-        // Only for a short time: all answers are awaited, and a node whose member was removed may never learn who
-        // leads.
+        // Let the nodes wait only briefly. The task group waits for every response, and a node whose member was removed
+        // may never learn the leader.
         let patience = waiting ? min(deadline, .now() + .milliseconds(250)) : deadline
         let request = ClientRequest.locate(
             cluster: name, waits: waiting, timeoutMilliseconds: patience.millisecondsLeft)
@@ -139,7 +148,7 @@ extension ClusterClient {
     }
 }
 
-/// The answer of a node to the question where a cluster is.
+/// One node's response to a `locate` request.
 private struct LocationAnswer: Sendable {
     var node: NodeName
     var address: NodeAddress
@@ -150,12 +159,12 @@ private struct LocationAnswer: Sendable {
         if case .failure(let error) = result { error.code == .unknownCluster } else { false }
     }
 
-    /// Why the node does not tell the client; `nil` if it does.
+    /// The node's `forbidden` error, or `nil` if the node did not deny access.
     var refusal: FlotillaError? {
         if case .failure(let error) = result, error.code == .forbidden { error } else { nil }
     }
 
-    /// The answer for an error message.
+    /// A description of the response, for use in an error message.
     var text: String {
         switch result {
         case .success: "node \(node) has a member and knows no leader"

@@ -3,10 +3,16 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient {
-    /// Sets how many voters the cluster should have, and has the fleet manage it. Returns once that is stored. The leader then
-    /// adds and removes members by itself.
+    /// Sets the cluster's target number of voters, and lets the fleet choose the nodes that host them.
     ///
-    /// - Throws: `FlotillaError` with `unsupported` until the upgrade of its nodes to release 0.4 is finished.
+    /// The cluster becomes a *managed* cluster. The call returns when the target is stored. The leader then adds and
+    /// removes members automatically.
+    ///
+    /// - Parameters:
+    ///   - voters: The number of voters, from 1 to 15.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError` with the code `invalidArgument` if `voters` is out of range, `unsupported` if the
+    ///   upgrade of the cluster's nodes to release 0.4 is not finished, or `outcomeUnknown` if no response arrived.
     public func resize(to voters: Int, timeout: Duration? = nil) async throws {
         guard (1...Limits.members).contains(voters) else {
             throw FlotillaError(.invalidArgument, "\(voters) voters, a cluster has 1 to \(Limits.members)")
@@ -34,14 +40,22 @@ extension ClusterClient {
         }
     }
 
-    /// Makes the members on these nodes the voters of the cluster, removes all others, and pins the cluster.
+    /// Changes the cluster's membership to exactly one voter on each of the given nodes.
     ///
-    /// It changes one member at a time. It moves members where it can, and adds before it removes, so the
-    /// cluster never has fewer voters than before or after. The data of a removed member stays on its node.
+    /// The cluster becomes *pinned*, which means that the fleet no longer chooses its nodes.
     ///
-    /// - Parameter timeout: the limit for the whole call, including the time for new members to get the log.
-    /// - Throws: `FlotillaError` with `invalidArgument` for an empty list or a node that is in it twice; otherwise as
-    ///   `addMember`, `waitForVote` and `removeMember`. Some changes may be made by then: call it again to go on.
+    /// The call changes one member at a time. It moves members where possible, and adds members before it removes any,
+    /// so the number of voters never falls below the smaller of the old and the new size. The data of a removed member
+    /// remains on its node.
+    ///
+    /// If the call fails, some changes may already have taken effect. Repeat the call to continue.
+    ///
+    /// - Parameters:
+    ///   - nodes: The names of 1 to 15 different nodes.
+    ///   - timeout: The time limit for the whole call, including the time that new members need to catch up. Pass `nil`
+    ///     to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError` with the code `invalidArgument` if `nodes` is empty, is too long or contains a
+    ///   duplicate. Also the errors of `addMember`, `moveMember`, `waitForVote` and `removeMember`.
     public func setMembers(_ nodes: [NodeName], timeout: Duration? = nil) async throws {
         guard (1...Limits.members).contains(nodes.count), Set(nodes).count == nodes.count else {
             throw FlotillaError(
@@ -62,9 +76,10 @@ extension ClusterClient {
         }
     }
 
-    /// Makes the next change, or pauses if an earlier one is not committed yet, or another caller has made it.
+    /// Makes the next membership change. Pauses instead if an earlier change is not committed yet, or if another caller
+    /// has already made the same change.
     ///
-    /// - Returns: `false` if none is left.
+    /// - Returns: `false` if no change remains.
     private func stepOrPause(
         from configuration: ClusterConfiguration, to nodes: [NodeName], _ moved: inout Member?, _ deadline: NIODeadline
     ) async throws -> Bool {
@@ -77,10 +92,11 @@ extension ClusterClient {
         }
     }
 
-    /// Makes the next change.
+    /// Makes the next membership change.
     ///
-    /// - Parameter moved: the old member of the last move, until its removal is known to be committed.
-    /// - Returns: `false` if none is left.
+    /// - Parameter moved: The member that the last move replaces. Reset to `nil` when the member's removal is known to
+    ///   be committed.
+    /// - Returns: `false` if no change remains.
     private func step(
         from configuration: ClusterConfiguration, to nodes: [NodeName], _ moved: inout Member?, _ deadline: NIODeadline
     ) async throws -> Bool {

@@ -3,27 +3,34 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient {
-    /// Asks the leader for the members, their roles, and how far each has the log.
+    /// Returns the cluster's members with their roles and replication progress, as reported by the leader.
+    ///
+    /// - Throws: `FlotillaError` if no leader responds in time.
     public func members(timeout: Duration? = nil) async throws -> MemberList {
         let response = try await askLeader(client.deadline(timeout), isQuick: true) { .members($0) }
         guard case .memberList(let list) = response else { throw response.unexpected }
         return list
     }
 
-    /// Returns the leader.
+    /// Returns the name of the cluster's leader.
     ///
-    /// - Parameter waiting: whether to wait until a leader is known.
-    /// - Returns: `nil` if no leader is known at the moment.
-    /// - Throws: as `location(waiting:timeout:)`.
+    /// - Parameters:
+    ///   - waiting: Whether to wait until a leader is known.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Returns: The leader, or `nil` if no leader is currently known.
+    /// - Throws: The same errors as `location(waiting:timeout:)`.
     public func leader(waiting: Bool = false, timeout: Duration? = nil) async throws -> ServerID? {
         let located = try await location(waiting: waiting, timeout: timeout)
         return located.leader.flatMap { located.configuration.member($0)?.id }
     }
 
-    /// Returns the leader as the member on a node knows it. That may be out of date.
+    /// Returns the leader according to the member on the given node.
     ///
-    /// - Returns: `nil` if that member knows none.
-    /// - Throws: `FlotillaError` with `unknownMember` if the cluster has no member there, or why it can't be reached.
+    /// The member's information may be out of date.
+    ///
+    /// - Returns: The leader, or `nil` if the member knows no leader.
+    /// - Throws: `FlotillaError` with the code `unknownMember` if the cluster has no member on `node`, or `unreachable`
+    ///   if the node cannot be reached.
     public func leader(on node: NodeName, timeout: Duration? = nil) async throws -> ServerID? {
         let deadline = client.deadline(timeout)
         let member = try await member(on: node, timeout: timeout)
@@ -34,10 +41,14 @@ extension ClusterClient {
         return located.leader.flatMap { located.configuration.member($0)?.id }
     }
 
-    /// Transfers leadership to the member on another node, and returns once that member leads.
+    /// Transfers leadership to the member on the given node, and waits until that member is the leader.
     ///
-    /// - Throws: `FlotillaError` with `unknownMember`, `nonVoter` or `alreadyLeader`; with `notUpToDate` if the member
-    ///   did not catch up in time, so the old leader goes on; with `outcomeUnknown` if no answer came.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `unknownMember` if the cluster has no member on `node`.
+    ///   - `nonVoter` if the member is not a voter.
+    ///   - `alreadyLeader` if the member is already the leader.
+    ///   - `notUpToDate` if the member did not catch up in time. The leader is unchanged.
+    ///   - `outcomeUnknown` if no response arrived.
     public func transferLeadership(to node: NodeName, timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         let response = try await askLeader(deadline, once: true) { leader in
@@ -46,8 +57,11 @@ extension ClusterClient {
         guard case .done = response else { throw response.unexpected }
     }
 
-    /// Has the member on a node start an election, if it is allowed to. Returns at once; the member may lose the
-    /// election.
+    /// Asks the member on the given node to start an election, if the member is eligible.
+    ///
+    /// The call does not wait for the result, and the member may lose the election.
+    ///
+    /// - Throws: `FlotillaError` with the code `unknownMember` if the cluster has no member on `node`.
     public func triggerElection(on node: NodeName, timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         let member = try await member(on: node, timeout: timeout)
@@ -55,11 +69,16 @@ extension ClusterClient {
         guard case .done = response else { throw response.unexpected }
     }
 
-    /// Has a member take a snapshot of its state machine, and returns once that is durable. The member can then remove
-    /// the log before it.
+    /// Takes a snapshot of one member's state machine, and waits until the snapshot is durable.
     ///
-    /// - Parameter node: the node of the member; `nil` for the leader.
-    /// - Throws: `FlotillaError` with `unsupported` if the state machine has no snapshots.
+    /// The member can then compact its Raft log up to the snapshot. If the member has applied nothing since its last
+    /// snapshot, the call returns immediately.
+    ///
+    /// - Parameters:
+    ///   - node: The node that hosts the member, or `nil` for the leader.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError` with the code `unsupported` if the state machine does not support snapshots, `halted`
+    ///   if the state machine has failed, or `unknownMember` if the cluster has no member on `node`.
     public func takeSnapshot(on node: NodeName? = nil, timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         let response: ClientResponse
@@ -75,17 +94,30 @@ extension ClusterClient {
         guard case .done = response else { throw response.unexpected }
     }
 
-    /// Adds a member on a node, or changes the role of the member there. That pins the cluster.
+    /// Adds a member on the given node, or changes the role of the node's existing member.
     ///
-    /// A promotable member, the default, becomes a voter once it has caught up with the log. A new voter counts for
-    /// majorities at once, log or not, so its node must be connected.
+    /// The cluster becomes *pinned*, which means that the fleet no longer chooses its nodes.
     ///
-    /// - Parameter waiting: whether to return only once the change is committed, rather than as soon as the leader has
-    ///   it in its log. The leader then also waits up to five seconds, or a third of the timeout, for an earlier change
-    ///   to be committed.
-    /// - Throws: `FlotillaError`. Nothing was changed: `alreadyMember`; `clusterChangeNotPermitted` while an earlier
-    ///   change is not committed; `unreachable` if until the deadline the leader's node does not know the node, or a
-    ///   voter's node is not connected. The change may still be committed: `outcomeUnknown`.
+    /// ```swift
+    /// let added = try await cluster.addMember(on: NodeName("d"))
+    /// try await cluster.waitForVote(of: added.member, timeout: .seconds(60))
+    /// ```
+    ///
+    /// - Parameters:
+    ///   - node: The node that hosts the member.
+    ///   - role: The member's role. By default, the member is promoted to a voter when it has caught up with the Raft
+    ///     log. A member that is added as a voter counts towards the quorum immediately, so its node must be connected.
+    ///   - waiting: Whether to wait until the change is committed. If `true`, the leader also waits for an earlier
+    ///     change to commit, for up to five seconds or a third of the timeout. If `false`, the call returns as soon as
+    ///     the leader has appended the change to its log.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Returns: The membership change, including the member's ID.
+    /// - Throws: `FlotillaError`. After `outcomeUnknown`, the change may still be committed. These codes mean that
+    ///   nothing was changed:
+    ///   - `alreadyMember` if the member already exists.
+    ///   - `clusterChangeNotPermitted` if an earlier change is not committed yet.
+    ///   - `unreachable` if, at the deadline, the leader's node still does not know `node`, or a new voter's node is
+    ///     not connected.
     @discardableResult
     public func addMember(
         on node: NodeName, role: MemberRole = .promotable(target: .zero), waiting: Bool = true,
@@ -94,14 +126,21 @@ extension ClusterClient {
         try await change(.add(on: node, role), waiting: waiting, timeout: timeout)
     }
 
-    /// Removes a member, which pins the cluster. A leader that removes itself leads until that is committed. The member's
-    /// data stays on the disk of its node.
+    /// Removes a member from the cluster.
     ///
-    /// - Parameter waiting: whether to return only once the change is committed, rather than as soon as the leader has
-    ///   it in its log. The leader then also waits up to five seconds, or a third of the timeout, for an earlier change
-    ///   to be committed.
-    /// - Throws: `FlotillaError`. Nothing was changed: `unknownMember`; `clusterChangeNotPermitted` while an earlier
-    ///   change is not committed. The change may still be committed: `outcomeUnknown`.
+    /// The cluster becomes *pinned*, which means that the fleet no longer chooses its nodes. A leader that removes
+    /// itself remains the leader until the removal is committed. The member's data remains on its node.
+    ///
+    /// - Parameters:
+    ///   - server: The name of the member to remove.
+    ///   - waiting: Whether to wait until the change is committed. If `true`, the leader also waits for an earlier
+    ///     change to commit, for up to five seconds or a third of the timeout. If `false`, the call returns as soon as
+    ///     the leader has appended the change to its log.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError`. After `outcomeUnknown`, the change may still be committed. These codes mean that
+    ///   nothing was changed:
+    ///   - `unknownMember` if the cluster has no such member.
+    ///   - `clusterChangeNotPermitted` if an earlier change is not committed yet.
     @discardableResult
     public func removeMember(
         _ server: ServerID, waiting: Bool = true, timeout: Duration? = nil
@@ -109,22 +148,27 @@ extension ClusterClient {
         try await change(.remove(server), waiting: waiting, timeout: timeout)
     }
 
-    /// Begins to move a member to another node, and returns once the new member is added.
+    /// Starts moving a member to another node, and returns when the replacement member has been added.
     ///
-    /// The leader goes on by itself: it gives the new member its vote once that has applied the log, and then removes the
-    /// old one. `members` shows the open move. In a pinned cluster the old member's data stays on its node. A move to the
-    /// member's own node does what `cancelMove` does.
+    /// The leader completes the move automatically. It promotes the new member to a voter when that member has applied
+    /// the Raft log, and then removes the old member. `members(timeout:)` shows the move while it is in progress. In a
+    /// pinned cluster, the old member's data remains on its node.
     ///
-    /// - Throws: `FlotillaError`. Nothing was changed: `unknownMember` once the member's removal is committed;
-    ///   `alreadyMember` if the node has a member; `clusterChangeNotPermitted` while another change or move is open; `refused`
-    ///   if the node is leaving; `unsupported` while the cluster's format level records no moves. The change may still be
-    ///   committed: `outcomeUnknown`.
+    /// Moving a member to its current node cancels a move in progress, like `cancelMove(of:timeout:)`.
+    ///
+    /// - Throws: `FlotillaError`. After `outcomeUnknown`, the change may still be committed. These codes mean that
+    ///   nothing was changed:
+    ///   - `unknownMember` if the member's removal is already committed.
+    ///   - `alreadyMember` if `node` already hosts a member.
+    ///   - `clusterChangeNotPermitted` if another change or move is in progress.
+    ///   - `refused` if `node` is leaving the fleet.
+    ///   - `unsupported` if the cluster's format level does not support moves. Finish the upgrade of the nodes first.
     @discardableResult
     public func moveMember(
         _ member: ServerUID, to node: NodeName, timeout: Duration? = nil
     ) async throws -> MemberChanged {
         let deadline = client.deadline(timeout)
-        // A leader of an earlier release would take the request for a broken frame.
+        // A leader that runs an earlier release would treat the request as a malformed frame.
         guard try await members(timeout: timeout).configuration.formatLevel >= .moves else {
             throw FlotillaError(
                 .unsupported, "members of \(name) can't be moved before the upgrade of its nodes is finished")
@@ -132,9 +176,10 @@ extension ClusterClient {
         return try await change(.move(member, to: node), waiting: true, timeout: client.timeLeft(until: deadline))
     }
 
-    /// Cancels the open move of a member, which stays where it is.
+    /// Cancels the move of a member, so that the member stays on its current node.
     ///
-    /// - Throws: `FlotillaError` with `unknownMember` if it is no member any more, or `refused` if it is not being moved.
+    /// - Throws: `FlotillaError` with the code `unknownMember` if the member has already been removed, or `refused` if
+    ///   the member is not being moved.
     public func cancelMove(of member: ServerUID, timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         guard let old = try await members(timeout: timeout).configuration.member(member) else {
@@ -147,9 +192,11 @@ extension ClusterClient {
         }
     }
 
-    /// Whether the removal of a server is committed. A member list can't show that: it may be uncommitted, or come from a
-    /// deposed leader. So this asks to move the member to its own node, which adds and loses nothing. A leader answers
-    /// `unknownMember` only after a majority has confirmed its leadership.
+    /// Returns whether the removal of a member is committed.
+    ///
+    /// A member list cannot prove this, because the list may be uncommitted or come from a deposed leader. This method
+    /// instead requests a move of the member to its own node, which adds no member and loses no data. A leader responds
+    /// with `unknownMember` only after a majority has confirmed its leadership.
     package func confirmRemoval(
         of member: ServerUID, from node: NodeName, timeout: Duration? = nil
     ) async throws -> Bool {
@@ -163,9 +210,11 @@ extension ClusterClient {
 
     /// Waits until a promotable member has become a voter.
     ///
-    /// - Parameter member: the identity that `addMember` returned.
-    /// - Throws: `FlotillaError` with `notUpToDate` if it has not caught up before the deadline (it still may later),
-    ///   or with `unknownMember` if it is not a member any more.
+    /// - Parameters:
+    ///   - member: The member ID from the result of `addMember`.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError` with the code `notUpToDate` or `timeout` if the member has not caught up in time,
+    ///   although it may still catch up later. The code is `unknownMember` if the member has been removed.
     public func waitForVote(of member: ServerUID, timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         while true {
@@ -193,8 +242,8 @@ extension ClusterClient {
             switch response {
             case .memberChanged(let changed): return changed
             case .error(let error):
-                // The node of the new member may have just been started, so the leader is asked again. If there were no
-                // time left for its answer, nobody would know the outcome, or this reason.
+                // The new member's node may have just started, so retry. Stop while there is still time for a response:
+                // a retry that timed out would replace this specific error with an unknown outcome.
                 let pause = pauses.next()
                 guard deadline - .now() > pause + .milliseconds(300) else { throw error }
                 try await Task.sleep(for: .nanoseconds(pause.nanoseconds))

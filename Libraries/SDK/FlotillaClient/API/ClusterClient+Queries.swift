@@ -2,33 +2,40 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// The answer to a query, and the state that it comes from.
+/// The result of a query, with information about the member and the state that produced the result.
 public struct QueryResult<Answer: Sendable>: Sendable {
-    /// The answer of the state machine.
+    /// The value that the state machine returned.
     public var answer: Answer
-    /// The last entry that this state includes.
+    /// The index of the last log entry that the member had applied when it ran the query.
     public var index: LogIndex
-    /// The term of the server that answered.
+    /// The Raft term of the member that ran the query.
     public var term: Term
-    /// The server that answered.
+    /// The ID of the member that ran the query.
     public var server: ServerUID
-    /// The name of that server, if the client knows it.
+    /// The name of the member that ran the query, or `nil` if the client does not know the name.
     public var name: ServerID?
 }
 
 extension QueryResult: Equatable where Answer: Equatable {}
 
 extension ClusterClient {
-    /// Sends a query to the state machine, and returns the answer with the state that it comes from.
+    /// Runs a query, and returns the result with the log index of the state that the query read.
+    ///
+    /// To read your own write with a local query, pass the command's index:
+    ///
+    /// ```swift
+    /// let written = try await cluster.process(command)
+    /// let result = try await cluster.ask(query, consistency: .local, after: AppliedEntry(index: written.index))
+    /// ```
     ///
     /// - Parameters:
-    ///   - consistency: how fresh the answer must be.
-    ///   - entry: an entry that the server must have applied before it answers. With a local query, this makes sure
-    ///     that the answer includes the caller's own command.
-    ///   - timeout: the limit for the whole call; `nil` for `ClientConfiguration.timeout`.
-    /// - Throws: as `query(_:consistency:timeout:)`. Also `FlotillaError` with `timeout` if the server has not applied
-    ///   the entry in time, or within 30 seconds, and with `invalidArgument` if its log has an entry of another term at
-    ///   this index.
+    ///   - query: The query to run.
+    ///   - consistency: How current the result must be. The default is linearizable.
+    ///   - entry: A log entry that the member must apply before it runs the query.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: The same errors as `query(_:consistency:timeout:)`. The code is `timeout` if the member has not
+    ///   applied `entry` within the timeout or within the node's own limit, which is 30 seconds by default. The code is
+    ///   `invalidArgument` if the member's log has an entry from another term at that index.
     public func ask(
         _ query: Machine.Query, consistency: QueryConsistency = .consistent, after entry: AppliedEntry? = nil,
         timeout: Duration? = nil
@@ -41,17 +48,20 @@ extension ClusterClient {
             server: raw.server, name: raw.leader)
     }
 
-    /// A query as the client queues it.
+    /// Encodes a query in the format of the client's submission queue.
     package func item(after entry: AppliedEntry?, of encode: (inout ByteBuffer) -> Void) -> ByteBuffer {
         var item = ByteBufferAllocator().buffer(capacity: 256)
         QueryBatch.append(correlation: 0, after: entry, into: &item) { encode(&$0) }
         return item
     }
 
-    /// Sends a query to the member on a node, and returns the answer with the state that it comes from.
+    /// Runs a local query on the member on the given node, and returns the result with the log index of the state that
+    /// the query read.
     ///
-    /// - Throws: `FlotillaError` with `unknownMember` if the cluster has no member there, or with `unreachable`;
-    ///   otherwise as `ask(_:consistency:after:timeout:)`.
+    /// The result may be stale. Pass `entry` to make the member apply that log entry first.
+    ///
+    /// - Throws: `FlotillaError` with the code `unknownMember` if the cluster has no member on `node`, or `unreachable`
+    ///   if the node cannot be reached. Also the errors of `ask(_:consistency:after:timeout:)`.
     public func ask(
         _ query: Machine.Query, on node: NodeName, after entry: AppliedEntry? = nil, timeout: Duration? = nil
     ) async throws -> QueryResult<Machine.Answer> {

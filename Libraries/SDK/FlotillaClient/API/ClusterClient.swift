@@ -2,43 +2,58 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// The reply to a command.
+/// The reply to an applied command, with the command's position in the Raft log.
 public struct CommandResult<Reply: Sendable>: Sendable {
-    /// The reply of the state machine.
+    /// The value that the state machine returned.
     public var reply: Reply
-    /// The index of the command in the log.
+    /// The index of the command in the Raft log.
     public var index: LogIndex
-    /// The term of the leader that answered.
+    /// The Raft term of the leader that replied.
     public var term: Term
-    /// The leader that answered.
+    /// The ID of the member that confirmed the command.
+    ///
+    /// This member is the leader, unless `process(_:replyFrom:timeout:)` waited for another member.
     public var server: ServerUID
-    /// The name of that leader, if the client knows it.
+    /// The name of the leader that replied, or `nil` if the client does not know the name.
     public var leader: ServerID?
 }
 
 extension CommandResult: Equatable where Reply: Equatable {}
 
-/// A cluster of a known type of state machine: for commands, queries and changes of its members.
+/// A handle for sending commands and queries to one cluster, and for changing the cluster's membership.
 ///
-/// Make one with `FlotillaClient.cluster(_:of:)`. It is a light value without a connection of its own.
+/// Get a handle from `FlotillaClient.create`, which starts the cluster if necessary, or from
+/// `FlotillaClient.cluster(_:of:)`:
+///
+/// ```swift
+/// let visits = try await client.create("visits", of: Counter.self)
+/// try await visits.process(Counter.Command(amount: 1))
+/// let total = try await visits.query(Nothing())
+/// ```
+///
+/// A handle uses the connections of its ``client``. It is cheap to copy, is safe to share between tasks, and needs no
+/// cleanup. A `timeout` of `nil` selects ``ClientConfiguration/timeout``.
 public struct ClusterClient<Machine: StateMachine>: Sendable {
-    /// The client whose connections it uses.
+    /// The client whose connections and sessions this handle uses.
     public let client: FlotillaClient
+    /// The name of the cluster.
     public let name: ClusterName
     var route: Int
-    /// The name of the state machine that the cluster must have; `nil` if the caller answers for that.
+    /// The name of the state machine that the cluster must run, or `nil` to skip the check.
     @usableFromInline let machine: String?
-    /// The identity that the cluster must have, after `pinned()`.
+    /// The ID that the cluster must have. Set by `pinned()`.
     package internal(set) var identity: ClusterID?
     /// Called when a command or a query begins and ends.
     package var observer: (any OperationObserver)?
 
-    /// Opens the client's session with the cluster, as the first command does otherwise. Does nothing if there is one,
-    /// or with `ClientConfiguration.exactlyOnce` unset.
+    /// Opens the client's session with the cluster in advance.
     ///
-    /// - Parameter timeout: the limit for the whole call; `nil` for `ClientConfiguration.timeout`.
-    /// - Throws: `FlotillaError` with `busy` if the cluster has its maximum of sessions until the deadline; otherwise
-    ///   as `process`.
+    /// Calling this method is optional, because the first command opens a session automatically. The method does
+    /// nothing if a session is already open, or if ``ClientConfiguration/exactlyOnce`` is `false`.
+    ///
+    /// - Parameter timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError` with the code `busy` if the cluster is still at its session limit at the deadline.
+    ///   Other codes have the same meaning as for `process(_:timeout:)`.
     public func openSession(timeout: Duration? = nil) async throws(FlotillaError) {
         let deadline = client.deadline(timeout)
         let name = name
@@ -47,23 +62,30 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
         }
     }
 
-    /// Has the cluster apply a command, and returns the reply.
+    /// Applies a command to the cluster's state machine and returns the reply.
     ///
-    /// The client finds the leader. It sends the command again when a connection or a leader fails; the command still
-    /// takes effect only once (Ongaro 2014, section 6.3). With `ClientConfiguration.exactlyOnce` unset it is not sent
-    /// again once it may have been applied. If too many commands are in flight (`ClientConfiguration.openCommands`),
-    /// the call waits for its turn.
+    /// The client finds the leader, and resends the command if a connection or the leader fails. The client's session
+    /// ensures that the command takes effect only once (Ongaro 2014, section 6.3). If
+    /// ``ClientConfiguration/exactlyOnce`` is `false`, the client does not resend a command that may have been applied.
     ///
-    /// - Parameter timeout: the limit for the whole call; `nil` for `ClientConfiguration.timeout`.
-    /// - Throws: `FlotillaError`, whose code says whether the command was applied:
-    ///   - Not applied: `noLeader`, `unreachable`, `busy` or `timeout` at the deadline; `unknownCluster`, `deleted`,
-    ///     `tooLarge`, `shuttingDown`; `malformed`, if the state machine can't decode the command.
-    ///   - Applied: `replyGone`, if the reply is lost, or this client can't decode it. A cluster keeps 64 KiB of replies
-    ///     for each session.
-    ///   - Unknown: `outcomeUnknown`, if no answer came before the deadline or before the session ended; its `leader`
-    ///     is the server that was asked. `halted`, if the state machine has failed.
+    /// The call waits while the client is at its limit of ``ClientConfiguration/openCommands``.
     ///
-    ///   `CancellationError` if the task is cancelled before the command was sent; after that, `outcomeUnknown`.
+    /// Cancelling the task throws `CancellationError` if the command has not been sent yet, and `outcomeUnknown`
+    /// otherwise.
+    ///
+    /// - Parameters:
+    ///   - command: The command to apply.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Returns: The state machine's reply and the command's position in the Raft log.
+    /// - Throws: `FlotillaError`, whose `fate` tells you whether the command was applied:
+    ///   - **Not applied.** The code is `noLeader`, `unreachable`, `busy` or `timeout` if the deadline passed, and
+    ///     `malformed` if the state machine cannot decode the command. Other codes include `unknownCluster`, `deleted`,
+    ///     `tooLarge` and `shuttingDown`.
+    ///   - **Applied.** The code is `replyGone` if the reply is no longer available or the client cannot decode the
+    ///     reply. A cluster keeps 64 KiB of replies for each session.
+    ///   - **Unknown.** The code is `outcomeUnknown` if no reply arrived before the deadline or before the session
+    ///     expired. The error's `leader` is the member to which the command was sent. The code is `halted` if the state
+    ///     machine has failed.
     @discardableResult
     public func process(
         _ command: Machine.Command, timeout: Duration? = nil
@@ -71,7 +93,7 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
         try await process(item: item { command.encode(into: &$0) }, timeout: timeout)
     }
 
-    /// A command as the client queues it.
+    /// Encodes a command in the format of the client's submission queue.
     package func item(of encode: (inout ByteBuffer) -> Void) -> ByteBuffer {
         var item = ByteBufferAllocator().buffer(capacity: 512)
         CommandItem.append(hasSession: client.configuration.exactlyOnce, into: &item) { encode(&$0) }
@@ -86,22 +108,26 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
             index: raw.index, term: raw.term, server: raw.server, leader: raw.leader)
     }
 
-    /// Sends a query to the state machine, and returns the answer. The client repeats it until the deadline, since a
-    /// query changes nothing.
+    /// Runs a read-only query on the cluster's state machine and returns the result.
+    ///
+    /// Because a query changes nothing, the client retries after temporary failures until the deadline.
     ///
     /// - Parameters:
-    ///   - consistency: how fresh the answer must be; linearizable by default.
-    ///   - timeout: the limit for the whole call; `nil` for `ClientConfiguration.timeout`.
-    /// - Throws: `FlotillaError`; `CancellationError` if the task is cancelled.
+    ///   - query: The query to run.
+    ///   - consistency: How current the result must be. The default is linearizable.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError` if the query fails or times out, or `CancellationError` if the task is cancelled.
     public func query(
         _ query: Machine.Query, consistency: QueryConsistency = .consistent, timeout: Duration? = nil
     ) async throws -> Machine.Answer {
         try await ask(query, consistency: consistency, timeout: timeout).answer
     }
 
-    /// Sends a query to the member on a node, and returns the answer. It is as fresh as that member's state.
+    /// Runs a local query on the member on the given node and returns the result.
     ///
-    /// - Throws: as `ask(_:on:after:timeout:)`.
+    /// The result is stale if that member lags behind the leader.
+    ///
+    /// - Throws: The same errors as `ask(_:on:after:timeout:)`.
     public func query(
         _ query: Machine.Query, on node: NodeName, timeout: Duration? = nil
     ) async throws -> Machine.Answer {
@@ -116,7 +142,7 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
         let result = await withTaskCancellationHandler {
             await withUnsafeContinuation { (continuation: UnsafeContinuation<Result<RawResult, any Error>, Never>) in
                 submit(item, kind, ticket: ticket, deadline: deadline) { continuation.resume(returning: $0) }
-                // `onCancel` may have run before the operation could be found.
+                // If `onCancel` ran before the operation was submitted, it found nothing to cancel.
                 if Task.isCancelled { client.cancel(ticket) }
             }
         } onCancel: {
@@ -143,13 +169,13 @@ public struct ClusterClient<Machine: StateMachine>: Sendable {
 }
 
 extension Result {
-    /// The error, if it is one.
+    /// The error of a failure, or `nil` for a success.
     fileprivate var failure: Failure? {
         if case .failure(let error) = self { error } else { nil }
     }
 }
 
-/// Decodes a reply or an answer. `what` names it in the error.
+/// Decodes a command's reply or a query's result. `what` describes the value in the error message.
 @inlinable
 func decode<Value: WireCodable>(
     _ bytes: ByteBuffer, as type: Value.Type, what: StaticString
@@ -160,8 +186,8 @@ func decode<Value: WireCodable>(
     }
 }
 
-/// Decodes the reply to a command. The command was applied, so the error is `replyGone`: `malformed` would say that it
-/// changed nothing.
+/// Decodes the reply to an applied command. Throws `replyGone` on failure, because `malformed` would tell the caller
+/// that the command was not applied.
 func decodeReply<Reply: WireCodable>(
     _ bytes: ByteBuffer, as type: Reply.Type, what: StaticString
 ) throws(FlotillaError) -> Reply {
@@ -182,7 +208,7 @@ extension SubmissionQueue.Admission {
 }
 
 extension FlotillaClient {
-    /// Ends the operation of a cancelled task.
+    /// Cancels the command or query with the given ticket.
     package func cancel(_ ticket: UInt64) {
         eventLoop.execute { [core] in core.value.cancel(ticket) }
     }

@@ -1,19 +1,23 @@
 import FlotillaWire
 import NIOCore
 
-/// A new cluster whose servers you start one by one, with `FlotillaClient.startServer(on:of:timeout:)`. It has new
-/// identities for the cluster and its members, so all calls must get the same plan.
+/// A description of a new cluster whose members you start individually.
+///
+/// Each plan generates random IDs for the cluster and its members, so pass the same plan to every call of
+/// `FlotillaClient.startServer(on:of:timeout:)`.
 @_documentation(visibility: internal)
 public struct ClusterPlan: Equatable, Sendable {
+    /// The name of the cluster.
     public let name: ClusterName
-    /// The name of the state machine, as registered at the nodes.
+    /// The name under which the state machine is registered on the nodes.
     public let machine: String
     /// The encoded configuration of the state machine.
     public let settings: ByteBuffer
+    /// The randomly generated ID of the cluster.
     public let id: ClusterID
     let members: [ClientRequest.StartServer.Member]
 
-    /// - Parameter nodes: each gets a member.
+    /// Creates a plan for a cluster with one member on each of the given nodes.
     public init(_ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), nodes: [NodeName]) {
         var generator = SystemRandomNumberGenerator()
         self.name = name
@@ -25,9 +29,11 @@ public struct ClusterPlan: Equatable, Sendable {
 }
 
 extension FlotillaClient {
-    /// Starts one server of a new cluster. Call it for each node of the plan, and then `triggerElection` for one of them.
+    /// Starts one member of a planned cluster.
     ///
-    /// - Throws: as `startServer(on:of:named:machine:settings:members:timeout:)`.
+    /// Call this method for each node of the plan, and then call `triggerElection` for one of the nodes.
+    ///
+    /// - Throws: The same errors as `startServer(on:of:named:machine:settings:members:timeout:)`.
     @_documentation(visibility: internal)
     public func startServer(on node: NodeName, of plan: ClusterPlan, timeout: Duration? = nil) async throws {
         try await startServer(

@@ -1,15 +1,17 @@
 import FlotillaWire
 import NIOCore
 
-/// The name and identity of a server, and the address of its node.
+/// The name and ID of a member, and the address of the member's node.
 @_documentation(visibility: internal)
 public struct ServerPlace: Hashable, Sendable {
+    /// The name of the member.
     public var id: ServerID
-    /// The identity of its storage.
+    /// The unique ID of the member and its stored data.
     public var uid: ServerUID
-    /// The address of its node.
+    /// The address of the member's node.
     public var address: NodeAddress
 
+    /// Creates a value from a member's name, ID and node address.
     public init(id: ServerID, uid: ServerUID, address: NodeAddress) {
         self.id = id
         self.uid = uid
@@ -17,14 +19,15 @@ public struct ServerPlace: Hashable, Sendable {
     }
 }
 
-/// Calls for archivers: reading snapshots and logs to back clusters up, and restoring a cluster from them.
+/// The calls that an archiver uses to back up snapshots and Raft logs, and to restore a cluster from a backup.
 extension FlotillaClient {
-    /// Waits until a server of a node has taken a snapshot, and returns all snapshots since the last call.
+    /// Waits until any member on a node takes a snapshot, and returns the snapshots taken since the previous call.
     ///
     /// - Parameters:
-    ///   - number: `SnapshotAnnouncements.number` of the last call; 0 for the first one.
-    ///   - patience: how long to wait, a minute at most. If there was no snapshot, the result has none.
-    /// - Throws: `FlotillaError`, for example `unreachable`, or `unsupported` from a node of an older release.
+    ///   - number: The `SnapshotAnnouncements.number` that the previous call returned, or 0 for the first call.
+    ///   - patience: How long to wait, up to one minute. The result is empty if no snapshot was taken in that time.
+    /// - Throws: `FlotillaError` with the code `unreachable` if the node cannot be reached, or `unsupported` if the
+    ///   node's release does not support the request.
     @_documentation(visibility: internal)
     public func snapshotsTaken(
         at address: NodeAddress, since number: UInt64, patience: Duration
@@ -38,11 +41,13 @@ extension FlotillaClient {
         return news
     }
 
-    /// Reads a chunk of a server's snapshot. The chunks of the file come first, then the live log entries.
+    /// Reads one chunk of a member's snapshot.
     ///
-    /// - Parameter name: the snapshot; `nil` for the newest one.
-    /// - Returns: the chunk. Its content is `gone` if the server does not have the snapshot (any more).
-    /// - Throws: `FlotillaError`, for example `busy`: try again in a moment.
+    /// The chunks of the snapshot file come first, followed by the log entries that the snapshot still refers to.
+    ///
+    /// - Parameter name: The snapshot to read, or `nil` for the newest snapshot.
+    /// - Returns: The chunk. Its content is `gone` if the member does not have the snapshot.
+    /// - Throws: `FlotillaError`. If the code is `busy`, retry after a short delay.
     @_documentation(visibility: internal)
     public func readSnapshot(
         _ name: SnapshotName?, at position: SnapshotPosition, of server: ServerPlace, timeout: Duration? = nil
@@ -54,12 +59,12 @@ extension FlotillaClient {
         return part
     }
 
-    /// Reads committed entries of a server's log. If there is none yet, waits for one.
+    /// Reads committed entries from a member's Raft log, and waits if the first entry is not committed yet.
     ///
     /// - Parameters:
-    ///   - index: the index of the first entry.
-    ///   - patience: how long to wait, a minute at most. If no entry was committed, the result has none.
-    /// - Throws: `FlotillaError`.
+    ///   - index: The index of the first entry to read.
+    ///   - patience: How long to wait, up to one minute. The result is empty if no entry was committed in that time.
+    /// - Throws: `FlotillaError` if the request fails.
     @_documentation(visibility: internal)
     public func readLog(
         from index: LogIndex, of server: ServerPlace, patience: Duration
@@ -73,11 +78,12 @@ extension FlotillaClient {
         return read
     }
 
-    /// Has a server take a snapshot of its state machine, unless nothing was applied since its last one. Returns once
-    /// the snapshot is durable.
+    /// Takes a snapshot of a member's state machine, and waits until the snapshot is durable.
     ///
-    /// - Throws: `FlotillaError`, for example `unsupported` if the state machine has no snapshots, or `timeout`: the
-    ///   snapshot may still be completed.
+    /// The call does nothing if the member has applied no entries since its last snapshot.
+    ///
+    /// - Throws: `FlotillaError` with the code `unsupported` if the state machine does not support snapshots. After a
+    ///   `timeout`, the snapshot may still complete.
     @_documentation(visibility: internal)
     public func takeSnapshot(of server: ServerPlace, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
@@ -86,10 +92,12 @@ extension FlotillaClient {
         guard case .done = response else { throw response.unexpected }
     }
 
-    /// Makes the first server of a cluster that is restored from an archive. The server then waits for a snapshot
-    /// (`restorePart`) and for log entries (`restoreEntries`).
+    /// Creates the first member of a cluster that is being restored from an archive.
     ///
-    /// - Throws: `FlotillaError`, for example `clusterExists` or `unknownMachine`.
+    /// Next, send the member a snapshot with `restorePart` and log entries with `restoreEntries`.
+    ///
+    /// - Throws: `FlotillaError` with the code `clusterExists` if the name is in use, or `unknownMachine` if the state
+    ///   machine is not registered on the node.
     @_documentation(visibility: internal)
     public func restoreServer(
         _ request: ArchiveRequest.RestoreServer, at address: NodeAddress, timeout: Duration? = nil
@@ -101,11 +109,11 @@ extension FlotillaClient {
         guard case .done = response else { throw response.unexpected }
     }
 
-    /// Sends a chunk of the snapshot to a server that is being restored.
+    /// Sends one chunk of a snapshot to a member that is being restored.
     ///
-    /// - Returns: where the next chunk must begin; `nil` once the server has the whole snapshot and has restored its
-    ///   state machine.
-    /// - Throws: `FlotillaError`, for example `busy`: send the same chunk again in a moment.
+    /// - Returns: The position of the next chunk to send, or `nil` when the member has received the whole snapshot and
+    ///   has restored its state machine.
+    /// - Throws: `FlotillaError`. If the code is `busy`, resend the same chunk after a short delay.
     @_documentation(visibility: internal)
     public func restorePart(
         _ content: SnapshotPart.Content, at position: SnapshotPosition, of name: SnapshotName, to server: ServerPlace,
@@ -118,11 +126,14 @@ extension FlotillaClient {
         return next
     }
 
-    /// Sends log entries that follow the snapshot to a server that is being restored, and returns once they are
-    /// applied. The last entry of all must be a configuration in which the server votes. It can lead from then on.
+    /// Sends log entries that follow the snapshot to a member that is being restored, and waits until they are applied.
     ///
-    /// - Parameter entries: encoded entries back to back, with consecutive indexes and terms that don't fall.
-    /// - Throws: `FlotillaError`, for example `halted` if the state machine fails, or `busy`: no entry was accepted.
+    /// The final entry of the restore must be a configuration in which the member is a voter. The member can then
+    /// become the leader.
+    ///
+    /// - Parameter entries: Concatenated encoded entries, with consecutive indexes and non-decreasing terms.
+    /// - Throws: `FlotillaError` with the code `halted` if the state machine fails. If the code is `busy`, the member
+    ///   accepted none of the entries.
     @_documentation(visibility: internal)
     public func restoreEntries(
         _ entries: ByteBuffer, to server: ServerPlace, timeout: Duration? = nil
@@ -149,7 +160,8 @@ extension FlotillaClient {
 }
 
 extension FlotillaClient {
-    /// Has a server keep its log from an index on, as `readLog` does, but without sending entries. Nodes before 0.4 send them.
+    /// Asks a member to retain its Raft log from `index` onwards, as `readLog` does, but without transferring entries.
+    /// Nodes before release 0.4 send the entries anyway.
     package func holdLog(from index: LogIndex, of server: ServerPlace) async throws {
         let request = ClientRequest.archive(.readLog(server.uid, from: index, timeoutMilliseconds: 0))
         let deadline = NIODeadline.now() + configuration.timeout.timeAmount
@@ -158,14 +170,16 @@ extension FlotillaClient {
         }
     }
 
-    /// Whether a node has stored the end of a cluster. `false` proves nothing: the node may not know.
+    /// Returns whether a node has recorded the deletion of a cluster. A result of `false` is inconclusive, because the
+    /// node may not have learned of the deletion.
     package func knowsDeletion(
         of cluster: ClusterID, named name: ClusterName, at address: NodeAddress, by deadline: NIODeadline
     ) async throws -> Bool {
         try await inspect(name, cluster, at: address, deadline)?.isDeleted ?? false
     }
 
-    /// Gives requests up to a minute more while long answers arrive on their connection. On a slow link they would
-    /// otherwise time out and be repeated, while their first answers still fill the link.
+    /// Extends request deadlines by up to one minute while large responses are arriving on the same connection. On a
+    /// slow network, requests would otherwise time out and be retried while their first responses still use the
+    /// bandwidth.
     package func waitBehindLongAnswers() { eventLoop.execute { [core] in core.value.waitsBehindLongAnswers = true } }
 }

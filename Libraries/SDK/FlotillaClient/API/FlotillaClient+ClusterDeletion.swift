@@ -3,24 +3,23 @@ import FlotillaWire
 import NIOCore
 
 extension FlotillaClient {
-    /// Deletes a whole cluster with all its data, and returns once that is committed. This can't be undone.
+    /// Permanently deletes a cluster and all its data.
     ///
-    /// By then, members on nodes that are up have usually been deleted. A node that is down deletes its member when it
-    /// is back. Another cluster of the same name can be started at once.
+    /// The call returns when the deletion is committed. By then, the running nodes have usually deleted their members.
+    /// A node that is down deletes its member when the node returns. You can reuse the name immediately.
     ///
-    /// The client asks the current leader until the deadline. If an answer is lost, it asks the members' nodes
-    /// whether they have stored the end of this very cluster.
+    /// The client retries with the current leader until the deadline. If a response is lost, the client asks the
+    /// members' nodes whether they have recorded the deletion of the cluster's ID.
     ///
-    /// - Throws: `FlotillaError`:
-    ///   - `unknownCluster` if no node that can be reached hosts a member, at most one node is silent, and this call has
-    ///     not asked for the deletion yet.
-    ///   - `refused` if all servers that can be reached are stopped or lost.
+    /// Cancelling the task between two attempts throws `CancellationError`, but the cluster may still be deleted.
+    ///
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `unknownCluster` if no reachable node hosts a member, at most one node is unreachable, and this call has not
+    ///     requested the deletion yet.
+    ///   - `refused` if all reachable members are stopped or in the `lost` state.
     ///   - `ambiguousName` if several clusters have the name.
-    ///   - `noLeader`, `transferring` or `unreachable` if no leader could be asked before the deadline. Nothing was
-    ///     deleted.
-    ///   - `timeout` if a leader was asked, but did not confirm it in time. The cluster may still be deleted.
-    ///
-    ///   `CancellationError` if the task is cancelled between two attempts. The cluster may still be deleted then, too.
+    ///   - `noLeader`, `transferring` or `unreachable` if no leader accepted the request in time. Nothing was deleted.
+    ///   - `timeout` if a leader was asked but did not confirm in time. The cluster may still be deleted.
     public func deleteCluster(_ name: ClusterName, timeout: Duration? = nil) async throws {
         var attempt = Deletion(name: name, deadline: deadline(timeout))
         do {
@@ -32,17 +31,18 @@ extension FlotillaClient {
         }
     }
 
-    /// Turns `unknownCluster` into `unreachable` if the cluster may be on nodes that are silent.
+    /// Converts `unknownCluster` to `unreachable` if the cluster may exist on unreachable nodes.
     package func doubting(_ error: FlotillaError, about name: ClusterName) async -> FlotillaError {
         guard error.code == .unknownCluster else { return error }
-        // Without an answer of the catalogue, the nodes decide.
+        // If the catalogue does not respond, decide from the nodes' responses below.
         if let reason = try? await registeredObstacle(to: name) { return FlotillaError(.unreachable, reason) }
-        // Without an answer, nobody knows which disks are silent.
+        // If the check fails, the set of unreachable nodes is unknown, so assume that the cluster may exist.
         guard (try? await mayBeOnSilentNodes(name)) ?? true else { return error }
         return FlotillaError(.unreachable, "can't determine whether the cluster exists: \(error.message)")
     }
 
-    /// What the fleet says of a name that only the catalogue has. A deleted cluster stays there for a moment.
+    /// Returns the fleet's explanation for a name that is in the catalogue but on no reachable node, or `nil` if the
+    /// name is not registered. Retries for 500 ms, because a deleted cluster remains in the catalogue briefly.
     private func registeredObstacle(to name: ClusterName) async throws -> String? {
         let (deadline, end) = (NIODeadline.now() + .seconds(2), NIODeadline.now() + .milliseconds(500))
         while case .search(let search)? = try await askAnyNode(.findCluster(name, size: 0), deadline),
@@ -58,7 +58,8 @@ extension FlotillaClient {
         let deadline = deadline(nil)
         var known: Roster?
         do { known = try await roster(deadline) } catch let error as FlotillaError where error.code == .forbidden {
-            // The roster needs the right to all clusters. A search does not, and the node consults its roster for it.
+            // Reading the roster requires permission for all clusters. A search does not, and the node consults its own
+            // roster for the search.
             let answer = try await askAnyNode(.findCluster(name, size: 3), deadline)
             guard case .search(let search)? = answer, search.obstacle.isEmpty else { return true }
         }
@@ -67,8 +68,8 @@ extension FlotillaClient {
         }
     }
 
-    /// Throws `unknownCluster` if no node that can be reached hosts a member. Endpoints that can't be reached get half
-    /// of the time to come back, since they may host all members.
+    /// Throws `unknownCluster` if no reachable node hosts a member. Waits up to half of the remaining time for
+    /// unreachable endpoints, because they may host all members.
     private func refuseIfUnknown(_ name: ClusterName, _ deadline: NIODeadline) async throws {
         let isLed = try await onLoop { core, complete in complete(.success(core.cluster(name).leader != nil)) }
         let limit = NIODeadline.now() + .nanoseconds((deadline - .now()).nanoseconds / 2)
@@ -83,7 +84,7 @@ extension FlotillaClient {
                     guard isEndpointSilent else { throw error }
                     unknown = error
                 }
-                // The last attempts have only milliseconds. If one gets no answer, the earlier answers still hold.
+                // The last attempts have only milliseconds. If such an attempt times out, use the earlier result.
                 guard let unknown, isEndpointSilent, error.code != .forbidden else { return }
                 guard limit > .now() + .milliseconds(10) else { throw unknown }
             }
@@ -91,9 +92,9 @@ extension FlotillaClient {
         }
     }
 
-    /// The error for a cluster without a running server, if some server still holds its name.
+    /// Returns a `refused` error if no member is running, but a stopped or lost member still uses the cluster's name.
     private func refusalOfIdleCluster(_ name: ClusterName, _ deadline: NIODeadline) async -> FlotillaError? {
-        // Without an answer, the error of the nodes that were asked before stands.
+        // If the search fails, the caller reports its original error.
         guard case .search(let search)? = try? await askAnyNode(.findCluster(name, size: 0), deadline),
             let holder = search.holder, holder.state == .stopped || holder.state == .lost,
             holder.cluster == configuration.clusterIDs[name] ?? holder.cluster
@@ -110,14 +111,14 @@ extension FlotillaClient {
     private struct Deletion {
         let name: ClusterName
         let deadline: NIODeadline
-        /// The cluster that was last asked. Once it is deleted, another one of the same name may be started.
+        /// The cluster to which the last request was sent. After the deletion, a new cluster may take the same name.
         var found: Located?
         /// Whether an attempt may have deleted the cluster, or may still do so.
         var mayHappen = false
 
         /// The error to throw when the deadline has passed.
         func expired(_ error: FlotillaError) -> FlotillaError {
-            // No leader was asked, so nothing was deleted. `timeout` would say that this is not known.
+            // No leader accepted the request, so nothing was deleted. `timeout` would imply an unknown outcome.
             guard mayHappen else {
                 return error.code == .timeout ? FlotillaError(.noLeader, error.message, leader: error.leader) : error
             }
@@ -126,17 +127,19 @@ extension FlotillaClient {
         }
     }
 
-    /// Asks the leader once.
+    /// Makes one attempt to delete the cluster through its leader.
     ///
-    /// - Returns: whether the cluster is gone.
+    /// - Returns: Whether the cluster is known to be deleted.
     private func tryToDelete(_ attempt: inout Deletion) async throws(FlotillaError) -> Bool {
         let deadline = attempt.deadline
         do throws(FlotillaError) {
             if attempt.mayHappen, let found = attempt.found, await isDeleted(found, attempt) { return true }
-            // If the cluster may be gone already, there may never be a leader again.
+            // Limit the wait if the cluster may already be deleted, because a deleted cluster never elects a leader.
             let patience = attempt.mayHappen ? min(deadline, .now() + Self.searchTime) : deadline
             let located = try await cluster(attempt.name, of: Counter.self).locateForChange(patience)
-            // Before a leader may have taken the request, the client may only have remembered an earlier cluster.
+            // The ID may change until a leader may have accepted the request, because the client may have cached an
+            // earlier cluster with the same name. After that, a different ID belongs to a new cluster that must not be
+            // deleted.
             if attempt.mayHappen, let meant = attempt.found?.cluster, meant != located.cluster {
                 throw FlotillaError(.unknownCluster, "the cluster that was named \(attempt.name) is not found any more")
             }
@@ -146,9 +149,9 @@ extension FlotillaClient {
             }
             return try await askToDelete(&attempt, leader, at: member.address)
         } catch {
-            // Only a server that has stored the end says this.
+            // Only a member that has recorded the deletion returns `deleted`.
             if error.code == .deleted { return true }
-            // That no server answers for the cluster proves nothing: they may all be stopped.
+            // `unknownCluster` does not prove the deletion, because all members may be stopped.
             let isOpen = attempt.mayHappen && error.code == .unknownCluster
             guard error.isWorthRetrying || error.code == .timeout || isOpen, deadline > .now() else {
                 throw attempt.expired(error)
@@ -157,10 +160,11 @@ extension FlotillaClient {
         }
     }
 
-    /// The limit for a single question once the cluster may be gone.
+    /// The time limit for each lookup after an attempt that may have deleted the cluster.
     private static let searchTime = TimeAmount.seconds(1)
 
-    /// Whether the node of some member has stored the end of the cluster. A node of an earlier release can't say.
+    /// Returns whether any member's node has recorded the cluster's deletion. Nodes of earlier releases cannot report
+    /// this.
     private func isDeleted(_ found: Located, _ attempt: Deletion) async -> Bool {
         let deadline = min(attempt.deadline, .now() + Self.searchTime)
         return await withTaskGroup(of: Bool.self) { group in

@@ -1,18 +1,22 @@
 import FlotillaWire
 import NIOCore
 
-/// Lists of clusters. A list shows what the nodes that answer have at one moment. It serves to plan, and proves nothing about
-/// a cluster that is not in it.
+/// Listing clusters. A list contains only what the responding nodes host at one moment, so a cluster that is missing
+/// from the list may still exist.
 extension FlotillaClient {
-    /// Lists the clusters of all nodes that answer, in order of their names. Use `clusterList` to learn which nodes did
-    /// not answer.
+    /// Lists the clusters on all responding nodes, sorted by name.
+    ///
+    /// The list omits clusters whose members are all on unreachable nodes. Use `clusterList(timeout:)` to find out
+    /// which nodes did not respond.
+    ///
+    /// - Throws: `FlotillaError` if no node responds.
     public func clusters(timeout: Duration? = nil) async throws -> [ClusterPage.Cluster] {
         try await clusterList(timeout: timeout).clusters
     }
 
-    /// Lists the clusters of all nodes that answer, in order of their names, and these nodes.
+    /// Lists the clusters on all responding nodes, sorted by name, together with the names of those nodes.
     ///
-    /// - Throws: `FlotillaError` if no node has answered.
+    /// - Throws: `FlotillaError` if no node responds.
     public func clustersAndSources(
         timeout: Duration? = nil
     ) async throws -> (clusters: [ClusterPage.Cluster], nodes: Set<NodeName>) {
@@ -20,43 +24,52 @@ extension FlotillaClient {
         return (list.clusters, list.nodes)
     }
 
-    /// The clusters of a fleet, and the nodes that are missing from the list.
+    /// The clusters of a fleet, and the nodes that did and did not respond to the listing.
     public struct ClusterList: Sendable {
-        /// One row for each identity, in order of the names. It is what the leader says, or else the member with the latest
-        /// term. Clusters whose servers are all stopped or lost are listed too.
+        /// The clusters, sorted by name, with one element for each cluster ID.
+        ///
+        /// Each element comes from the cluster's leader if possible, and otherwise from the member with the latest
+        /// term. The list includes clusters whose members are all stopped or in the `lost` state.
         public var clusters: [ClusterPage.Cluster]
-        /// The nodes that have answered.
+        /// The nodes that responded.
         public var nodes: Set<NodeName>
-        /// The nodes that have not. Clusters whose members are all on these nodes are missing.
+        /// The nodes that did not respond. The list omits clusters whose members are all on these nodes.
         public var silent: [SilentNode]
-        /// The servers of each cluster. Those on nodes before release 0.3 are missing.
+        /// The members that the responding nodes host, by cluster ID. Nodes before release 0.3 do not report their
+        /// members.
         public var servers: [ClusterID: [ServerSummary]] = [:]
-        /// The clusters that such a node has listed. It lists only those with a running server.
+        /// The clusters reported by nodes before release 0.3. Those nodes report only clusters with a running member.
         var listedByOlderNodes: Set<ClusterID> = []
 
-        /// What there is of a cluster.
+        /// The overall state of a cluster's members on the responding nodes.
         public enum Presence: String, Sendable {
-            /// Some member runs.
+            /// At least one member is running.
             case running
-            /// Some member can be started again.
+            /// No member is running, but at least one stopped member can be restarted.
             case stopped
-            /// There is only the data of members that were removed.
+            /// No member is running or stopped, but the data of a removed member remains.
             case removed
-            /// There are only servers that are damaged or were left behind.
+            /// All members are in the `lost` state, because their files are corrupted or were left behind.
             case lost
         }
 
-        /// How many voters a cluster has and what it waits for, if its leader says that it has too few.
+        /// Returns a description of how many voters an under-replicated cluster has, and what the cluster is waiting
+        /// for.
+        ///
+        /// - Returns: The leader's description, or `nil` if no leader reports a shortage of voters.
         public func shortage(of cluster: ClusterID) -> String? {
             servers[cluster]?.first { $0.state == .leading && !$0.shortage.isEmpty }?.shortage
         }
 
-        /// Why the leader of a cluster has lately cancelled a copy, or why no node accepts its next step.
+        /// Returns the reason why the cluster's leader recently cancelled the copy to a new member, or why no node
+        /// accepts the leader's next membership change.
         package func obstacle(of cluster: ClusterID) -> String? {
             servers[cluster]?.first { $0.state == .leading && !$0.obstacle.isEmpty }?.obstacle
         }
 
-        /// What the nodes that have answered have of a cluster in the list.
+        /// Returns the overall state of a cluster's members on the responding nodes.
+        ///
+        /// - Parameter cluster: The ID of a cluster in this list. The result for any other ID is `lost`.
         public func presence(of cluster: ClusterID) -> Presence {
             let states = Set(servers[cluster, default: []].map(\.state))
             if listedByOlderNodes.contains(cluster) || !states.isSubset(of: [.stopped, .removed, .lost]) {
@@ -66,9 +79,11 @@ extension FlotillaClient {
         }
     }
 
-    /// Lists the clusters of the whole fleet: of the endpoints, and of all nodes that these know.
+    /// Lists the clusters of the whole fleet, and reports which nodes did not respond.
     ///
-    /// - Throws: `FlotillaError` if no node has answered.
+    /// The client asks its endpoints and every node that the endpoints know.
+    ///
+    /// - Throws: `FlotillaError` if no node responds.
     public func clusterList(timeout: Duration? = nil) async throws -> ClusterList {
         let deadline = deadline(timeout)
         let (connected, missing) = try await wholeFleet(deadline)
@@ -95,13 +110,13 @@ extension FlotillaClient {
         return list
     }
 
-    /// A cluster as one server knows it.
+    /// One member's view of its cluster.
     private struct Row: Sendable {
         var cluster: ClusterPage.Cluster
-        /// `nil` from a node of an earlier release.
+        /// The member that provided the row, or `nil` if the node's release is older than 0.3.
         var server: ServerSummary?
 
-        /// The higher it is, the more likely the row is up to date.
+        /// Returns a sort key for the rows of one cluster. A row with a higher key is more likely to be current.
         func rank(on node: NodeName) -> (Int, Int, Term, Int, LogIndex) {
             (
                 cluster.leader?.node == node ? 1 : 0, server?.isAlive ?? true ? 1 : 0, server?.term ?? .zero,
@@ -128,7 +143,7 @@ extension FlotillaClient {
         }
     }
 
-    /// The clusters that have a running server on a node.
+    /// Returns the clusters that have a running member on a node.
     func clusters(at address: NodeAddress, _ deadline: NIODeadline) async throws -> [ClusterPage.Cluster] {
         var clusters: [ClusterPage.Cluster] = []
         while true {

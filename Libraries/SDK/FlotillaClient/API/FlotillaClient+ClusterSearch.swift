@@ -2,21 +2,24 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Clusters on nodes that the fleet chooses. One node asks all others whether they hold the name, and proposes nodes if none
-/// does. The first election of the cluster checks the name once more, so of two starts at the same time one fails.
+/// Starting clusters on nodes that the fleet chooses. One node asks all other nodes whether the name is in use, and
+/// proposes a placement if the name is free. The cluster's first election checks the name again, so only one of two
+/// concurrent starts succeeds.
 extension FlotillaClient {
-    /// Starts a cluster on nodes that the fleet chooses, and returns once it has a leader.
+    /// Starts a cluster on nodes that the fleet chooses, and waits until the cluster has a leader.
     ///
-    /// Nodes that are up come first, then as many zones as possible; the name decides the rest. Nodes that are leaving get
-    /// no members.
+    /// The fleet prefers running nodes, and then spreads the members over as many zones as possible. The cluster's name
+    /// breaks ties. Nodes that are leaving the fleet get no members.
     ///
     /// - Parameters:
-    ///   - machine: the name of the state machine, as registered at the nodes.
-    ///   - settings: the encoded configuration of the state machine.
-    ///   - size: how many members the cluster gets, 1 to 15.
-    /// - Throws: `FlotillaError` with `clusterExists` if a node holds the name; `refused` if the fleet has too few nodes;
-    ///   `unreachable` if a cluster of the name exists on nodes that are silent, or if the catalogue of names does not
-    ///   answer. Otherwise as the call that names the nodes.
+    ///   - machine: The name under which the state machine is registered on the nodes.
+    ///   - settings: The encoded configuration of the state machine.
+    ///   - size: The number of members, from 1 to 15.
+    /// - Throws: The errors of `startCluster(_:machine:settings:nodes:timeout:)`, or `FlotillaError` with these codes:
+    ///   - `clusterExists` if a node hosts a cluster with this name.
+    ///   - `refused` if the fleet has too few nodes.
+    ///   - `unreachable` if a cluster with this name exists on unreachable nodes, or if the catalogue of cluster names
+    ///     does not respond.
     @_documentation(visibility: internal)
     public func startCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), size: Int, timeout: Duration? = nil
@@ -37,12 +40,12 @@ extension FlotillaClient {
             name, machine: machine, settings: settings, on: search.proposal, up: search.nodesUp, .chosen, deadline)
     }
 
-    /// Starts a cluster unless there is one. That takes one request if there is.
+    /// Starts a cluster unless a cluster with this name exists. Finding an existing cluster takes a single request.
     ///
     /// - Parameters:
-    ///   - nodes: the nodes of a new cluster; empty for those that the fleet chooses.
-    ///   - size: how many it chooses. With fewer nodes, the cluster grows as nodes join.
-    /// - Returns: the name of the cluster's state machine.
+    ///   - nodes: The nodes for a new cluster, or an empty array to let the fleet choose.
+    ///   - size: The number of nodes that the fleet chooses. In a smaller fleet, the cluster grows as nodes join.
+    /// - Returns: The name of the cluster's state machine.
     package func findOrStartCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), on nodes: [NodeName], size: Int,
         timeout: Duration?
@@ -62,7 +65,7 @@ extension FlotillaClient {
                     nodes.isEmpty ? .chosen : .named, deadline)
                 return machine
             } catch let error as FlotillaError {
-                // Somebody else may be starting it at the same time.
+                // Another client may be starting the same cluster concurrently.
                 guard [.clusterExists, .clusterNotFormed, .deleted].contains(error.code), hasTime(until: deadline)
                 else {
                     throw error.code == .clusterExists ? notSettled(name) : error
@@ -72,18 +75,19 @@ extension FlotillaClient {
         }
     }
 
-    /// Whether a node that answers has a server of this name.
+    /// Returns whether any responding node hosts a member of a cluster with this name.
     package func isNameHeld(_ name: ClusterName) async throws -> Bool {
         try await searchOwnFleet(for: name, size: nil, deadline(nil)).0.holder != nil
     }
 
-    /// The silent endpoints that may have a cluster which the fleet does not know. If the fleet that answers has fewer nodes
-    /// than this client has endpoints, its nodes may have lost their disks and formed a second fleet.
+    /// Returns the unreachable endpoints that may host a cluster that is unknown to the responding nodes. If the
+    /// responding fleet has fewer nodes than the client has endpoints, those nodes may have lost their data directories
+    /// and formed a second fleet.
     package func silentEndpoints(thatMayHave name: ClusterName) async throws -> [NodeAddress] {
         guard try await !isNameHeld(name) else { return [] }
         let (addresses, limit) = (Set(try await endpoints()), deadline(.seconds(2)))
         let sizes = await withTaskGroup(of: (NodeAddress, ClientResponse?).self) { group in
-            // Any error counts as silence.
+            // An endpoint that fails with any error is considered unreachable.
             for address in addresses {
                 group.addTask { (address, try? await self.send(.listNodes(after: nil), to: address, limit)) }
             }
@@ -98,13 +102,14 @@ extension FlotillaClient {
         FlotillaError(.timeout, "another caller is still starting or deleting cluster \(name); try again")
     }
 
-    /// Whether there is time for another request, and for its error to come back.
+    /// Returns whether enough time remains to send another request and receive its error response.
     private func hasTime(until deadline: NIODeadline) -> Bool { deadline - .now() > .milliseconds(200) }
 
-    /// Asks again while the answer may change in a moment: a cluster of the name is being started or deleted, or too many
-    /// nodes are silent.
+    /// Searches for a name, and retries while the result may be temporary: a cluster with the name is being started or
+    /// deleted, or too many nodes are unreachable.
     ///
-    /// - Parameter size: `nil` if the caller names the nodes, and only wants to know which are up.
+    /// - Parameter size: The number of nodes to propose, or `nil` if the caller chooses the nodes and only needs to
+    ///   know which nodes are up.
     private func settledSearch(for name: ClusterName, size: Int?, _ deadline: NIODeadline) async throws -> ClusterSearch
     {
         while true {
@@ -120,9 +125,13 @@ extension FlotillaClient {
         }
     }
 
-    /// A node without peers that has lost its disk looks like a new fleet. So it is believed only if all endpoints say the same.
+    /// Searches for a name in the fleet that this client has used so far.
     ///
-    /// - Returns: also why no cluster may be started, whatever the search says.
+    /// A node that has no peers and has lost its data directory looks like a new fleet. Its result is therefore trusted
+    /// only if all endpoints agree.
+    ///
+    /// - Returns: The search result. If `doubt` is set, it explains why no cluster may be started regardless of the
+    ///   result.
     private func searchOwnFleet(
         for name: ClusterName, size: Int?, _ deadline: NIODeadline
     ) async throws -> (ClusterSearch, doubt: String?) {
@@ -133,7 +142,7 @@ extension FlotillaClient {
         let limit = NIODeadline.now() + min(.seconds(2), .nanoseconds((deadline - .now()).nanoseconds / 2))
         let addresses = try await endpoints()
         let answers = await withTaskGroup(of: (NodeAddress, ClientResponse?).self) { group in
-            // Any error leaves the question open.
+            // An endpoint that fails with any error is considered unreachable, so the search remains inconclusive.
             for address in addresses { group.addTask { (address, try? await self.ask(request, at: address, limit)) } }
             return await group.reduce(into: [NodeAddress: ClientResponse]()) { $0[$1.0] = $1.1 }
         }
@@ -159,7 +168,7 @@ extension FlotillaClient {
         )
     }
 
-    /// Has a node ask the others who holds a name. Nodes of earlier releases are asked by the client.
+    /// Asks one node to search the fleet for a cluster name. The client queries nodes of earlier releases directly.
     func search(for name: ClusterName, size: Int?, _ deadline: NIODeadline) async throws -> ClusterSearch {
         let request = FleetRequest.findCluster(name, size: UInt8(clamping: size ?? Limits.members))
         guard let response = try await askAnyNode(request, deadline) else {
@@ -174,7 +183,7 @@ extension FlotillaClient {
 
     // MARK: Nodes of earlier releases
 
-    /// A running server of a cluster, as `locate` finds it.
+    /// Finds a running member of a cluster with a `locate` request, which all releases support.
     private func locateHolder(of name: ClusterName, _ deadline: NIODeadline) async throws -> ServerSummary? {
         do {
             let found = try await cluster(name, of: Counter.self).location(timeout: timeLeft(until: deadline))
@@ -187,20 +196,21 @@ extension FlotillaClient {
         }
     }
 
-    /// Chooses among the nodes that answer, in a fleet that keeps no roster.
+    /// Chooses the nodes for a new cluster in a fleet whose release has no roster.
     private func proposeOlderNodes(
         for name: ClusterName, size: Int, _ deadline: NIODeadline
     ) async throws -> ClusterSearch {
         let (nodes, silent) = try await overviews(timeout: timeLeft(until: deadline) / 2)
         if nodes.isEmpty, let first = silent.first {
-            // It may be forbidden.
+            // Repeat one request to throw its actual error, which may be `forbidden`.
             _ = try await overview(at: first.address, deadline)
         }
         let zones = Dictionary(nodes.map { ($0.node.name, $0.zone) }) { first, _ in first }
         let down = silent.compactMap(\.name)
         var placement = Placement(on: nodes.map(\.node.name) + down, down: Set(down), zones: zones)
         let proposal = placement.place(name, size: size)
-        // The first elections of these nodes don't check the name, and a silent node without a name can't get a member.
+        // Unreachable nodes matter more here: these releases do not check the name in the first election, and a node
+        // whose name is unknown cannot be given a member.
         let isUnsure = silent.count > proposal.count / 2 || down.count < silent.count && proposal.count < size
         let obstacle =
             """
@@ -217,7 +227,7 @@ extension ClusterSearch {
 }
 
 extension ServerSummary {
-    /// The error for a new cluster of this server's name.
+    /// The error for an attempt to start another cluster with the name of this member's cluster.
     fileprivate var nameIsTaken: FlotillaError {
         let advice =
             state == .lost

@@ -3,20 +3,24 @@ import FlotillaWire
 import NIOCore
 
 extension FlotillaClient {
-    /// Starts a cluster with one member on each of the given nodes, and returns once it has a leader. The client
-    /// repeats the request if it fails; the cluster is still started only once.
+    /// Starts a cluster with one member on each of the given nodes, and waits until the cluster has a leader.
     ///
-    /// The cluster is pinned to these nodes. The call fails if the name is in the catalogue, or on any node that answers. If the
-    /// catalogue or some nodes don't answer, it goes ahead.
+    /// The cluster is pinned to these nodes. The client retries failed requests, but the cluster is started only once.
+    ///
+    /// The call fails if the name is in the catalogue of cluster names or in use on any responding node. An unreachable
+    /// catalogue or node does not block this check.
+    ///
+    /// Cancelling the task throws `CancellationError` if no node can have started the cluster yet.
     ///
     /// - Parameters:
-    ///   - machine: the name of the state machine, as registered at the nodes.
-    ///   - settings: the encoded configuration of the state machine.
-    ///   - nodes: 1 to 15 nodes.
-    /// - Throws: `FlotillaError`, for example `clusterExists`, `unknownMachine`, or `clusterNotFormed` if no majority
-    ///   of the nodes is up: the node then deletes the members that it can reach. With `outcomeUnknown` the cluster may be
-    ///   running.
-    ///   `CancellationError` if the task is cancelled before a node may have started it.
+    ///   - machine: The name under which the state machine is registered on the nodes.
+    ///   - settings: The encoded configuration of the state machine.
+    ///   - nodes: The names of 1 to 15 nodes.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `clusterExists` if the name is in use.
+    ///   - `unknownMachine` if the state machine is not registered.
+    ///   - `clusterNotFormed` if no majority of the nodes is up. The new members on reachable nodes are deleted.
+    ///   - `outcomeUnknown` if the cluster may be running.
     @_documentation(visibility: internal)
     public func startCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), nodes: [NodeName],
@@ -25,9 +29,12 @@ extension FlotillaClient {
         try await startCluster(name, machine: machine, settings: settings, on: nodes, .named, deadline(timeout))
     }
 
+    /// Validates the arguments and starts a cluster on `nodes`.
+    ///
     /// - Parameters:
-    ///   - up: the nodes that are known to be up, of which one is asked; empty if that is not known.
-    ///   - cluster: the identity of a start that is to go on; `nil` for a new one.
+    ///   - up: The nodes that are known to be up, or an empty array if unknown. One of these nodes coordinates the
+    ///     start.
+    ///   - cluster: The cluster ID of an interrupted start to resume, or `nil` for a new cluster.
     func startCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer, on nodes: [NodeName], up: [NodeName] = [],
         resuming cluster: ClusterID? = nil, intent: Intent? = nil, _ mode: ClientRequest.StartCluster.Mode,
@@ -61,24 +68,26 @@ extension FlotillaClient {
         }
     }
 
-    /// Asks some of its nodes to start a cluster until one has done it.
+    /// Sends the start request to the coordinators in turn, until one of them has started the cluster.
     ///
-    /// - Parameter mayRun: is set once a request may have started the cluster without an answer.
+    /// - Parameter mayRun: Set to `true` when a request got no response and may have started the cluster.
     private func start(
         _ request: ClientRequest.StartCluster, by coordinators: [NodeName], _ deadline: NIODeadline, mayRun: inout Bool
     ) async throws -> ClusterStarted {
         var request = request
         let nodes = request.nodes
-        // The asked node has its own member elected, so it is the one that should lead. For the same name it is the same node,
-        // which also knows the outcome of an earlier request.
+        // The coordinator's member becomes the first leader, so ask the preferred leader's node first. The order
+        // depends on the cluster's name, so a repeated call reaches the node that knows the outcome of the earlier
+        // request.
         var turn = 0
         let members = coordinators.map { (Placement.rank(of: $0, for: request.name), $0) }.sorted(by: <).map(\.1)
         while true {
             let wanted = members[turn % members.count]
             let connected = try await reachableNodes(deadline, wanting: wanted)
-            // Only a node that is to have a member can start the cluster.
+            // Only a node that will host a member can start the cluster.
             let able = connected.first { $0.node.name == wanted } ?? connected.first { nodes.contains($0.node.name) }
-            // Any other node can only say why it can't. That is of no use while one of the members may just be slow.
+            // Any other node would only return an error. Keep waiting while a member's node may just be slow to
+            // connect.
             if able == nil, deadline - .now() > .milliseconds(500),
                 try await silentNodes().contains(where: { $0.name.map(nodes.contains) ?? true })
             {
@@ -95,7 +104,7 @@ extension FlotillaClient {
             } catch let error as FlotillaError {
                 guard error.isWorthRetrying, deadline > .now() else { throw error.treatingTimeoutAsUnknown }
                 if error.code == .outcomeUnknown {
-                    // Asks the same node again, since it may be starting the cluster.
+                    // Retry with the same node, because that node may already be starting the cluster.
                     turn -= 1
                     mayRun = true
                 }
@@ -104,10 +113,11 @@ extension FlotillaClient {
         }
     }
 
-    /// Starts a cluster. If its nodes already have stopped servers of it, starts these again instead.
+    /// Restarts a cluster's stopped members on the given nodes, or starts a new cluster if the nodes host no members.
     ///
-    /// - Returns: the leader, and the members that are running. The others start the missing ones later.
-    /// - Throws: as `startCluster`; also `noLeader` if the members run, but none was elected in time.
+    /// - Returns: The leader and the running members. The running members start any missing members later.
+    /// - Throws: The same errors as `startCluster`. The code is `noLeader` if the members are running but did not elect
+    ///   a leader in time.
     @_documentation(visibility: internal)
     public func startOrRestartCluster(
         _ name: ClusterName, machine: String, settings: ByteBuffer = ByteBuffer(), nodes: [NodeName],
@@ -117,7 +127,7 @@ extension FlotillaClient {
         let servers = nodes.map { ServerID(cluster: name, node: $0) }
         let failures = await start(servers, deadline)
         let started = servers.filter { failures[$0] == nil }
-        // A node that did not answer may have a server or not.
+        // A node that did not respond is no evidence that the cluster exists.
         let hindrance = failures.values.first {
             $0.code != .unknownServer && $0.code != .unreachable && $0.code != .outcomeUnknown
         }
@@ -140,9 +150,9 @@ extension FlotillaClient {
         }
     }
 
-    /// Starts stopped servers, all at the same time.
+    /// Starts stopped members concurrently.
     ///
-    /// - Returns: the errors of those that are not running.
+    /// - Returns: The error for each member that could not be started.
     private func start(_ servers: [ServerID], _ deadline: NIODeadline) async -> [ServerID: FlotillaError] {
         await withTaskGroup(of: (ServerID, FlotillaError?).self) { group in
             for server in servers {

@@ -2,25 +2,37 @@ import FlotillaWire
 import NIOCore
 
 extension FlotillaClient {
-    /// Has all nodes forget a node that will never return. They don't connect to it, list it or wait for it any more.
+    /// Removes a node that will never return from the fleet.
     ///
-    /// This is refused while the node is up or has a member of any cluster. It is also refused unless the node was
-    /// decommissioned or its disk was replaced: it may have clusters that no other node knows. After a decommission all
-    /// nodes that are not empty must answer, since any of them may know that it was cancelled. If the node returns after
-    /// all, it serves nothing until it is started with an empty data directory. If a node has come back with a new disk,
-    /// only its old identity is forgotten.
+    /// The other nodes no longer connect to the node, list it or wait for it. The call requires that:
     ///
-    /// - Returns: the nodes that did not answer and can't learn it from the others. Repeat the call when they are back.
-    /// - Throws: `FlotillaError` with `refused` and the reason, or with `invalidArgument` if the node is up or unknown.
+    /// - The node is down, and no cluster has a member on the node.
+    /// - The node was decommissioned, or its data directory was replaced. Otherwise the node may host clusters that no
+    ///   other node knows.
+    /// - After a decommission, all nodes that may host members respond, because any of them may know that the
+    ///   decommission was cancelled.
+    ///
+    /// If a removed node does return, it serves no requests until you start it with an empty data directory. If the
+    /// node is already running with a new data directory, the call removes only the node's old ID.
+    ///
+    /// - Returns: The nodes that did not respond and cannot learn of the removal from other nodes. Repeat the call when
+    ///   these nodes are reachable.
+    /// - Throws: `FlotillaError` with the code `invalidArgument` if the node is up or unknown, or `refused` if another
+    ///   requirement is not met.
     @discardableResult
     public func forgetNode(_ name: NodeName, timeout: Duration? = nil) async throws -> [SilentNode] {
         try await forgetNode(name, isForced: false, timeout: timeout)
     }
 
-    /// As `forgetNode(_:timeout:)`.
+    /// Removes a node from the fleet, optionally without proof that the node hosts no members.
     ///
-    /// - Parameter isForced: whether to forget a node that has never shown that it is empty. Clusters that no answering
-    ///   node has lose their member there.
+    /// See `forgetNode(_:timeout:)` for the other requirements, the result and the errors.
+    ///
+    /// - Parameters:
+    ///   - name: The node to remove.
+    ///   - isForced: Whether to remove a node that has never confirmed that it is empty. Clusters that no responding
+    ///     node hosts lose their member on the removed node.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
     @discardableResult
     public func forgetNode(_ name: NodeName, isForced: Bool, timeout: Duration? = nil) async throws -> [SilentNode] {
         let deadline = deadline(timeout)
@@ -57,7 +69,7 @@ extension FlotillaClient {
         return roster.withoutRoster(silent.filter { $0.name != name })
     }
 
-    /// Throws unless the roster proves that these identities of a node have no servers.
+    /// Throws `refused` unless the roster proves that the data directories with these node IDs contain no members.
     private func checkIsEmpty(
         _ name: NodeName, _ identities: Set<NodeID>, _ roster: Roster, connected: [Hello.Node]
     ) throws(FlotillaError) {

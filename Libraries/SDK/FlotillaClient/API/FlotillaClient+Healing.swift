@@ -2,29 +2,40 @@ import FlotillaWire
 import NIOCore
 
 extension FlotillaClient {
-    /// Waits until a node is ready: it runs on the disk that the fleet counts on, and has its vote and has caught up in every
-    /// cluster that counts on it. A node that was ready once stays so until it restarts.
+    /// Waits until a node is ready.
     ///
-    /// - Parameter name: the node; `nil` for the one at the client's first endpoint.
-    /// - Throws: `FlotillaError` with `notUpToDate` and what is missing; `unreachable`; `unsupported` if the node has a release
-    ///   before 0.4.
+    /// A node is ready when it runs on the data directory that the fleet expects, and its member is an up-to-date voter
+    /// in every cluster that depends on the node. A ready node remains ready until it restarts.
+    ///
+    /// - Parameters:
+    ///   - name: The node to wait for, or `nil` for the node at the client's first endpoint.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `notUpToDate` if the node is not ready in time. The message explains what the node is waiting for.
+    ///   - `unreachable` if the node cannot be reached.
+    ///   - `unsupported` if the node runs a release before 0.4.
     public func waitUntilReady(_ name: NodeName? = nil, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
         let address = if let name { try await address(of: name, deadline) } else { try await endpoints()[0] }
         while true {
             do { return try await perform(.awaitReadiness(store: nil), at: address, of: name, deadline) } catch {
-                // A node lets a request wait for a minute at most.
+                // A node holds a request for at most one minute, so repeat the request until the deadline.
                 guard error.code == .notUpToDate, deadline - .now() > .seconds(1) else { throw error }
             }
         }
     }
 
-    /// Frees the name of a cluster whose data is gone for good, so that a new, empty cluster can get it.
+    /// Releases the name of a cluster whose data is permanently lost, so that a new cluster can use the name.
     ///
-    /// - Parameter isForced: whether to do so although nodes are silent. If one returns with the cluster, two clusters may have
-    ///   the name.
-    /// - Throws: `FlotillaError` with `refused` if a node has a server of the name or is silent; `unknownCluster` if the name
-    ///   is free.
+    /// - Parameters:
+    ///   - name: The name to release.
+    ///   - isForced: Whether to release the name even if nodes are unreachable. If such a node returns with the old
+    ///     cluster, two clusters may have the same name.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `refused` if a node hosts a member of the cluster, or if a node is unreachable and `isForced` is `false`.
+    ///   - `unknownCluster` if the name is not in use.
+    ///   - `outcomeUnknown` if no response arrived.
     public func forgetCluster(_ name: ClusterName, isForced: Bool = false, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
         let address = try await connectedNodes(deadline)[0].address
@@ -33,20 +44,25 @@ extension FlotillaClient {
         }
     }
 
-    /// The clusters that the catalogue knows, and of which no node has a server. They must be restored or forgotten.
+    /// Returns the clusters that are in the catalogue but have no member on any node. An operator must restore these
+    /// clusters or release their names.
     ///
-    /// - Parameter seen: clusters that the caller has just found. If they are all, the nodes are not asked for theirs again.
-    /// - Throws: `FlotillaError` with `noLeader` if the catalogue does not answer; `unreachable` if a node is silent.
+    /// - Parameter seen: The clusters that the caller has just listed. If they cover the catalogue, the nodes are not
+    ///   asked for their clusters again.
+    /// - Throws: `FlotillaError` with the code `noLeader` if the catalogue does not respond, or `unreachable` if a node
+    ///   does not respond.
     package func lostClusters(besides seen: [ClusterName]) async throws -> [ClusterName] {
         let suspects = try await registeredNames().subtracting(seen)
         guard !suspects.isEmpty else { return [] }
-        // A cluster may just have been started or deleted. So it must be registered both before and after the nodes deny it.
+        // A cluster may be started or deleted concurrently. Report a cluster only if it is in the catalogue both before
+        // and after the listing that lacks it.
         let list = try await clusterList()
         guard list.silent.isEmpty else { throw FlotillaError(.unreachable, "a node has stopped responding") }
         return suspects.subtracting(list.clusters.map(\.name)).intersection(try await registeredNames()).sorted()
     }
 
-    /// Only the node that leads the catalogue answers. A fleet without a catalogue has no names.
+    /// Returns the names in the catalogue, or an empty set if the fleet has no catalogue. Asks all nodes, although only
+    /// the node of the catalogue's leader returns the names.
     private func registeredNames() async throws -> Set<ClusterName> {
         let deadline = deadline(nil)
         let (connected, _) = try await wholeFleet(deadline)

@@ -2,41 +2,47 @@ import FlotillaWire
 import NIOCore
 
 extension FlotillaClient {
-    /// Lists all nodes of the fleet that can be reached, at least one.
+    /// Lists the reachable nodes of the fleet.
     ///
-    /// - Throws: `FlotillaError` with `unreachable` if no node could be reached before the deadline.
+    /// - Returns: At least one node. Each node has the address at which the client reached it.
+    /// - Throws: `FlotillaError` with the code `unreachable` if no node can be reached in time.
     public func nodes(timeout: Duration? = nil) async throws -> [Hello.Node] {
         try await reachableNodes(deadline(timeout)).map { address, node in
             Hello.Node(id: node.id, name: node.name, incarnation: node.incarnation, address: address)
         }
     }
 
-    /// Returns the state and the metrics of a node.
+    /// Returns the status and the metrics of a node.
     ///
-    /// - Parameter name: the node; `nil` for any that is connected.
-    /// - Throws: `FlotillaError` with `unreachable` if the node can't be reached, or no connected node knows it.
+    /// - Parameters:
+    ///   - name: The node's name, or `nil` for any connected node.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError` with the code `unreachable` if the node cannot be reached, or if no connected node
+    ///   knows the name.
     public func overview(of name: NodeName? = nil, timeout: Duration? = nil) async throws -> NodeOverview {
         let deadline = deadline(timeout)
         guard let name else { return try await overview(at: try await connectedNodes(deadline)[0].address, deadline) }
         return try await overview(at: try await address(of: name, deadline), deadline)
     }
 
-    /// Returns the state and the metrics of the node at an address.
+    /// Returns the status and the metrics of the node at the given address.
     ///
-    /// - Throws: `FlotillaError`, for example `unreachable`.
+    /// - Throws: `FlotillaError` with the code `unreachable` if the node cannot be reached.
     public func overview(at address: NodeAddress, timeout: Duration? = nil) async throws -> NodeOverview {
         try await overview(at: address, deadline(timeout))
     }
 
-    /// Has a node connect to another one, so that both can have members of the same clusters. Neither needs to have
-    /// been started with the other's address. Returns once they are connected.
+    /// Connects two nodes, so that they can host members of the same clusters.
+    ///
+    /// Neither node needs the other node's address in its configuration. The call returns when the nodes are connected.
     ///
     /// - Parameters:
-    ///   - node: the node that connects.
-    ///   - other: the name of the other node.
-    ///   - address: the address of the other node.
-    /// - Throws: `FlotillaError` with `unreachable` if the client can't reach the first node, or that node the other
-    ///   one.
+    ///   - node: The node that opens the connection.
+    ///   - other: The name of the node to connect to.
+    ///   - address: The address of `other`.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError` with the code `unreachable` if the client cannot reach `node`, or if `node` cannot
+    ///   reach `other`.
     public func introduce(
         _ node: NodeName, to other: NodeName, at address: NodeAddress, timeout: Duration? = nil
     ) async throws {
@@ -56,7 +62,7 @@ extension FlotillaClient {
         return overview
     }
 
-    /// Asks for a short page, so that the node is not kept busy by it.
+    /// Requests one page of an overview. Pages are small, so that the request does not delay the node's other work.
     private func overview(
         at address: NodeAddress, after server: ServerID?, _ deadline: NIODeadline
     ) async throws -> NodeOverview {

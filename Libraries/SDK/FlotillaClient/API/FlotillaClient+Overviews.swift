@@ -2,10 +2,10 @@ import FlotillaWire
 import NIOCore
 
 extension FlotillaClient {
-    /// Returns the state and the metrics of all nodes of the fleet, in order of their names, and the nodes that did not
-    /// answer.
+    /// Returns the status and the metrics of every node in the fleet.
     ///
-    /// - Throws: `FlotillaError` with `unreachable` if no node could be reached before the deadline.
+    /// - Returns: The overviews of the responding nodes, sorted by name, and the nodes that did not respond.
+    /// - Throws: `FlotillaError` with the code `unreachable` if no node can be reached in time.
     public func overviews(
         timeout: Duration? = nil
     ) async throws -> (nodes: [NodeOverview], silent: [SilentNode]) {

@@ -4,10 +4,10 @@ import NIOCore
 
 /// The store of the node at the client's endpoint (`ClientConfiguration.ownStore`).
 extension FlotillaClient {
-    /// Waits until the client's node has its store, if it is the client of a store. Before that the node may know no other
-    /// node, and would take itself for the whole fleet.
+    /// Waits until the client's node hosts its store. Returns immediately if the client does not belong to a store.
+    /// Until the store exists, the node may know no other nodes, and would act as if it were the whole fleet.
     ///
-    /// - Throws: `FlotillaError` with `busy` if the node has no store before the deadline.
+    /// - Throws: `FlotillaError` with the code `busy` if the node still has no store at the deadline.
     package func waitForOwnStore(timeout: Duration?) async throws { try await waitForOwnStore(deadline(timeout)) }
 
     func waitForOwnStore(_ deadline: NIODeadline) async throws {
@@ -34,9 +34,10 @@ extension FlotillaClient {
         }
     }
 
-    /// Waits a moment until the store has a leader, and the node at an address is ready and has caught up in the store.
+    /// Checks that the store has a leader, and that the node at `address` is ready and has caught up with the store.
+    /// Waits up to one second for each of the two conditions.
     ///
-    /// - Throws: `FlotillaError` with what is missing.
+    /// - Throws: A `FlotillaError` that describes the unmet condition.
     package func checkServing(_ store: ClusterName, at address: NodeAddress) async throws {
         _ = try await cluster(store, of: Counter.self).members(timeout: .seconds(1))
         try await perform(.awaitReadiness(store: store), at: address, .now() + .seconds(1))

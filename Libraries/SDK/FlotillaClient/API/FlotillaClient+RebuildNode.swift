@@ -2,16 +2,18 @@ import FlotillaWire
 import NIOCore
 
 extension FlotillaClient {
-    /// Confirms that a node which came back with an empty data directory has lost its old disk for good. The fleet stores
-    /// that. The node's members are then replaced without delay: in each cluster one at a time, as long as a majority of the
-    /// other members is up.
+    /// Confirms that a node that restarted with an empty data directory has permanently lost its old data.
     ///
-    /// **Never start the old disk again.** Its members have no vote any more, but its node would take the place of the
-    /// new one.
+    /// The fleet records the confirmation and starts replacing the node's members immediately. Each cluster replaces
+    /// one member at a time, provided that a majority of the other members is up.
     ///
-    /// - Returns: the nodes that did not answer or run an older release, and can't learn it from the others. Clusters whose
-    ///   leader is there are repaired only when the call is repeated.
-    /// - Throws: `FlotillaError` with `invalidArgument` if no node knows an earlier disk of the node.
+    /// - Warning: Never start a node on the old data directory again. Its members are no longer voters, but that node
+    ///   would displace the new node.
+    ///
+    /// - Returns: The nodes that did not respond or run an older release, and that cannot learn of the confirmation
+    ///   from other nodes. Clusters whose leader is on such a node are repaired only when you repeat the call.
+    /// - Throws: `FlotillaError` with the code `invalidArgument` if no node knows an earlier data directory of this
+    ///   node.
     @discardableResult
     public func rebuildNode(_ name: NodeName, timeout: Duration? = nil) async throws -> [SilentNode] {
         let deadline = deadline(timeout)
@@ -26,7 +28,7 @@ extension FlotillaClient {
         for answer in answers {
             guard case .failure(let error) = answer.result, var node = answer.silence else { continue }
             switch (error as? FlotillaError)?.code {
-            // A node that has not met the new one yet, or has never met the old one, knows of nothing to replace.
+            // A node that does not know both the old and the new data directory has nothing to replace.
             case .invalidArgument?: refusal = error
             case .unsupported?:
                 node.reason = "it has an earlier release, which replaces no members"

@@ -1,11 +1,13 @@
 import FlotillaWire
 import NIOCore
 
-/// The roster of the fleet, and the marks of nodes that are retired or drained.
+/// Reading the fleet's roster, and marking nodes as leaving, empty or drained.
 extension FlotillaClient {
-    /// Returns the table of the fleet's nodes, as any node has it.
+    /// Returns the roster, which is the list of the fleet's nodes.
     ///
-    /// - Returns: `nil` if the connected nodes have a release before 0.3, which keeps none.
+    /// Every node stores a copy of the roster, and the client reads the copy of any one node.
+    ///
+    /// - Returns: The roster, or `nil` if the connected nodes run a release before 0.3, which has no roster.
     public func roster(timeout: Duration? = nil) async throws -> Roster? { try await roster(deadline(timeout)) }
 
     func roster(_ deadline: NIODeadline) async throws -> Roster? {
@@ -14,9 +16,10 @@ extension FlotillaClient {
         return roster
     }
 
-    /// Whether the node of a server says that it runs on a candidate disk. This needs rights on the server's cluster only.
+    /// Returns whether a member's node reports that it is a candidate, which means that the fleet has not accepted its
+    /// data directory yet. The call requires permissions only for the member's cluster.
     ///
-    /// - Returns: `nil` if this client cannot reach the node.
+    /// - Returns: `nil` if the client cannot reach the node.
     package func isOnCandidate(_ server: ServerID) async throws -> Bool? {
         let deadline = deadline(nil)
         let connected = try await reachableNodes(deadline, wanting: server.node)
@@ -25,10 +28,12 @@ extension FlotillaClient {
             == true
     }
 
-    /// Marks a node as leaving, so that it gets no new members, or as active again. The node may be down.
+    /// Marks a node as leaving the fleet, or as active again.
     ///
-    /// - Returns: whether the fleet has stored the mark. One before release 0.3 can't.
-    /// - Throws: `FlotillaError` with `invalidArgument` if the fleet has no such node.
+    /// A leaving node gets no new members. You can mark a node while it is down.
+    ///
+    /// - Returns: `true` if the fleet stored the mark, or `false` if the fleet runs a release before 0.3.
+    /// - Throws: `FlotillaError` with the code `invalidArgument` if the fleet has no node with this name.
     @discardableResult
     public func markNode(_ name: NodeName, asLeaving isLeaving: Bool, timeout: Duration? = nil) async throws -> Bool {
         let deadline = deadline(timeout)
@@ -38,9 +43,9 @@ extension FlotillaClient {
         guard !rows.isEmpty else { throw FlotillaError(.invalidArgument, "the fleet has no node named \(name)") }
         for row in rows {
             let request = FleetRequest.markNode(row.id, isLeaving ? .leaving : .active, count: 0)
-            // The node itself puts marks in order that several operators set at the same time.
+            // Ask the marked node first, because it serializes concurrent changes by several operators.
             var response: FleetResponse?
-            // If that fails, the next line asks another node and throws its error.
+            // An error can be ignored here: the fallback below asks any node and throws that node's error.
             if let own = connected.first(where: { $0.node.id == row.id }) {
                 response = try? await ask(request, at: own.address, min(deadline, Self.shortly))?.fleet()
             }
@@ -50,10 +55,13 @@ extension FlotillaClient {
         return true
     }
 
-    /// Has a leaving node confirm that it has no server, and marks it as empty. It gets no members from then on.
+    /// Marks a leaving node as empty, after the node has confirmed that it hosts no members.
     ///
-    /// - Returns: whether the node has stored the mark. One before release 0.3 can't.
-    /// - Throws: `FlotillaError` with `refused` if the node has a server or is not leaving.
+    /// An empty node gets no new members.
+    ///
+    /// - Returns: `true` if the node stored the mark, or `false` if the node runs a release before 0.3.
+    /// - Throws: `FlotillaError` with the code `refused` if the node hosts a member or is not leaving, or `unreachable`
+    ///   if the node cannot be reached.
     @discardableResult
     public func markNodeAsEmpty(_ name: NodeName, timeout: Duration? = nil) async throws -> Bool {
         let deadline = deadline(timeout)
@@ -68,17 +76,17 @@ extension FlotillaClient {
                 try await spread(response?.fleet(), of: own.node.id, to: connected, deadline)
                 return response != nil
             } catch let error as FlotillaError where error.code == .busy && deadline > .now() {
-                // The node is still writing that its last server is deleted.
+                // The deletion of the node's last member is not durable yet.
                 try await pause(before: deadline)
             }
         }
     }
 
-    /// When a node that should answer at once is given up.
+    /// The deadline for a request to which a healthy node responds immediately.
     private static var shortly: NIODeadline { .now() + .seconds(1) }
 
-    /// Sends a new mark to all nodes, so that the next command finds it wherever it asks. The nodes also tell each other,
-    /// so it does not matter if some don't answer.
+    /// Sends a new mark to all nodes, so that the next request sees the mark on any node. Failures are ignored, because
+    /// the nodes also forward marks to each other.
     private func spread(
         _ response: FleetResponse?, of id: NodeID, to nodes: [(address: NodeAddress, node: Hello.Node)],
         _ deadline: NIODeadline
@@ -90,10 +98,13 @@ extension FlotillaClient {
         _ = await askEach(nodes) { try await self.ask(.markNode(id, row.mark, count: row.markCount), at: $0, limit) }
     }
 
-    /// Has the fleet pass a node over as a leader, until the node is restarted and for ten minutes at most, or takes that
-    /// back. This moves no leader.
+    /// Marks a node as drained, so that the fleet avoids the node when it chooses leaders, or clears the mark.
     ///
-    /// - Returns: whether the node has done it. One before release 0.3 can't.
+    /// The mark lasts until the node restarts, and for at most ten minutes. The call does not transfer the leadership
+    /// of any cluster.
+    ///
+    /// - Returns: `true` if the node applied the change, or `false` if the node runs a release before 0.3.
+    /// - Throws: `FlotillaError` with the code `unreachable` if the node cannot be reached.
     @discardableResult
     public func markNode(_ name: NodeName, asDrained isDrained: Bool, timeout: Duration? = nil) async throws -> Bool {
         let deadline = deadline(timeout)
@@ -103,11 +114,12 @@ extension FlotillaClient {
 }
 
 extension Roster {
-    /// Those of some silent nodes that won't learn from other nodes what they have missed: they keep no roster.
+    /// Returns the nodes in `silent` that keep no roster, and therefore cannot learn of missed changes from other
+    /// nodes.
     func withoutRoster(_ silent: [SilentNode]) -> [SilentNode] {
         silent.filter { node in
             !nodes.contains {
-                // An endpoint may still be the address of a forgotten node, which needs to learn nothing.
+                // An endpoint may still be the address of a node that was removed from the fleet and needs no updates.
                 $0.mark == .forgotten
                     ? node.name == nil && $0.address == node.address
                     : $0.zone != nil && ($0.name == node.name || $0.address == node.address)

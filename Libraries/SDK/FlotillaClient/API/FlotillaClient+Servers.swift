@@ -2,30 +2,43 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Control of single servers by an operator. The other members of their clusters are not asked.
+/// Operator calls that control individual members. Except for `leaveAndStop` and `leaveAndDelete`, the calls do not
+/// consult the cluster's other members.
 ///
-/// Each call returns once the server's node has carried it out. `outcomeUnknown` means that the node was asked and may
-/// do it or not.
+/// Each call returns when the member's node has completed the request. `outcomeUnknown` means that the request was
+/// sent, and that the node may or may not execute it.
 extension FlotillaClient {
-    /// Starts a server that was stopped. It keeps its data and catches up with the other members.
+    /// Starts a stopped member.
     ///
-    /// - Throws: `FlotillaError` with `alreadyStarted` if it is running, `unknownServer` if its node has no server of
-    ///   this cluster, `halted` if its files are damaged, or `unreachable` if its node can't be reached.
+    /// The member keeps its data and catches up with the other members.
+    ///
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `alreadyStarted` if the member is running.
+    ///   - `unknownServer` if the node hosts no member of the cluster.
+    ///   - `halted` if the member's files are corrupted.
+    ///   - `unreachable` if the node cannot be reached.
+    ///   - `outcomeUnknown` if the request was sent but no response arrived.
     public func startServer(_ server: ServerID, timeout: Duration? = nil) async throws {
         try await control(server, .start, timeout)
     }
 
-    /// Starts one server of a new cluster. Make the same call for each member, with the same cluster and the same
-    /// members, and then call `triggerElection` for one of them: the servers don't campaign by themselves.
+    /// Starts one member of a new cluster, with IDs that you choose.
     ///
-    /// `startCluster` does all this. Use this call only to choose the identities of the members.
+    /// Call this method for each member, with the same `cluster` and `members`. Then call `triggerElection` for one
+    /// member, because the members do not start the first election automatically. Unless you need to choose the IDs,
+    /// use `startCluster`, which performs all these steps.
     ///
     /// - Parameters:
-    ///   - members: all members that the cluster starts with.
-    ///   - settings: the encoded configuration of the state machine.
-    /// - Throws: `FlotillaError` with `alreadyStarted` if a server with this identity is running there, `notNew` if one
-    ///   existed before, `clusterExists` if another cluster has the name, `unknownMachine`, `invalidArgument`, or
-    ///   `unreachable` if a node is unknown.
+    ///   - machine: The name under which the state machine is registered on the nodes.
+    ///   - settings: The encoded configuration of the state machine.
+    ///   - members: All initial members of the cluster.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `alreadyStarted` if a member with this ID is running on the node.
+    ///   - `notNew` if a member with this ID existed before.
+    ///   - `clusterExists` if another cluster has the name.
+    ///   - `unknownMachine` if the state machine is not registered.
+    ///   - `invalidArgument` if an argument is invalid.
+    ///   - `unreachable` if a node is unknown.
     @_documentation(visibility: internal)
     public func startServer(
         on node: NodeName, of cluster: ClusterID, named name: ClusterName, machine: String,
@@ -45,52 +58,67 @@ extension FlotillaClient {
         }
     }
 
-    /// Stops a server until it, or its node, is started again. It keeps its data. Does nothing if the server is stopped
-    /// already.
+    /// Stops a member until you start the member again or restart its node.
     ///
-    /// - Throws: `FlotillaError` with `unknownServer` if its node has no server of this cluster, `deleted` while the
-    ///   cluster is being deleted, or `unreachable` if its node can't be reached.
+    /// The member keeps its data. The call does nothing if the member is already stopped.
+    ///
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `unknownServer` if the node hosts no member of the cluster.
+    ///   - `deleted` if the cluster is being deleted.
+    ///   - `unreachable` if the node cannot be reached.
+    ///   - `outcomeUnknown` if the request was sent but no response arrived.
     public func stopServer(_ server: ServerID, timeout: Duration? = nil) async throws {
         try await control(server, .stop, timeout)
     }
 
-    /// Stops a server and starts it again. A stopped server is started.
+    /// Restarts a running member, or starts a stopped member.
     ///
-    /// - Parameter retryingApply: whether to apply the entries again that have crashed the node twice. Otherwise the
-    ///   server stays halted at these.
-    /// - Throws: as `stopServer` and `startServer`.
+    /// - Parameters:
+    ///   - server: The name of the member.
+    ///   - retryingApply: Whether to retry log entries that have crashed the node twice. If `false`, the member remains
+    ///     halted at those entries.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: The same errors as `stopServer(_:timeout:)` and `startServer(_:timeout:)`.
     public func restartServer(_ server: ServerID, retryingApply: Bool = false, timeout: Duration? = nil) async throws {
         try await control(server, retryingApply ? .retryApply : .restart, timeout)
     }
 
-    /// Deletes a server with all its data, running or not, even if its files are damaged. This can't be undone. Does
-    /// nothing if there is no such server.
+    /// Permanently deletes a member's data from its node.
     ///
-    /// The cluster is not asked. If it still has the member, it puts an empty server in its place, which catches up
-    /// with the others. To get rid of the member, remove it first, or use `leaveAndDelete`.
+    /// The member may be running, stopped or corrupted. The call does nothing if the node hosts no such member.
     ///
-    /// - Throws: `FlotillaError` with `unreachable` if its node can't be reached.
+    /// The call does not remove the member from its cluster. A cluster that still lists the member creates an empty
+    /// replacement, which catches up with the other members. To prevent that, remove the member first, or use
+    /// `leaveAndDelete(_:timeout:)`.
+    ///
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `unreachable` if the node cannot be reached.
+    ///   - `outcomeUnknown` if the request was sent but no response arrived.
     public func deleteServer(_ server: ServerID, timeout: Duration? = nil) async throws {
         try await control(server, .delete, timeout)
     }
 
-    /// Deletes the server with an identity, and no other one that has the name. Otherwise as `deleteServer(_:timeout:)`.
+    /// Permanently deletes the data of the member with the given ID.
     ///
-    /// A node before release 0.3 goes by the name.
+    /// This method works like `deleteServer(_:timeout:)`, but does not affect other members with the same name.
+    /// However, a node before release 0.3 ignores `uid` and selects the member by name.
     public func deleteServer(_ server: ServerID, uid: ServerUID, timeout: Duration? = nil) async throws {
         try await control(server, uid: uid, .delete, timeout)
     }
 
-    /// Lists the servers that a node has under a name: one that runs or is stopped, and lost ones.
+    /// Lists the members that a node hosts under the given name.
     ///
-    /// - Returns: `nil` from a node before release 0.3.
+    /// - Returns: At most one running or stopped member, and any members in the `lost` state. The result is `nil` if
+    ///   the node runs a release before 0.3.
+    /// - Throws: `FlotillaError` with the code `unreachable` if the node cannot be reached.
     public func servers(named server: ServerID, timeout: Duration? = nil) async throws -> [ServerSummary]? {
         let deadline = deadline(timeout)
         let address = try await address(of: server.node, deadline)
         return try await inspect(try ClusterName(server.name), at: address, of: server.node, deadline)?.servers
     }
 
-    /// Asks a node for its servers of a name, and whether a cluster is deleted; `nil` from a node of an earlier release.
+    /// Asks a node for its members of clusters named `name`, and whether `cluster` has been deleted. Returns `nil` if
+    /// the node runs a release before 0.3.
     func inspect(
         _ name: ClusterName, _ cluster: ClusterID? = nil, at address: NodeAddress, of node: NodeName? = nil,
         _ deadline: NIODeadline
@@ -102,57 +130,67 @@ extension FlotillaClient {
         return page
     }
 
-    /// Makes a server the only member of its cluster, for when the majority is lost for good.
+    /// Recovers from a permanent loss of quorum by making one member the only member of its cluster.
     ///
-    /// **This is unsafe.** Acknowledged commands that are not in this server's log are lost, and unacknowledged ones
-    /// that are in it take effect. None of the other members may ever run again: delete their servers, or their disks.
+    /// - Warning: This operation can lose data. Acknowledged commands that are missing from this member's Raft log are
+    ///   lost, and unacknowledged commands in the log take effect. The other members must never run again, so delete
+    ///   those members or their nodes' data directories.
     ///
-    /// - Throws: `FlotillaError` with `unknownServer` or `unknownCluster` if its node does not run such a server,
-    ///   `refused` if the server still sees a leader or a majority after some seconds, `halted` if its state machine has failed,
-    ///   or `unreachable` if its node can't be reached.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `unknownServer` or `unknownCluster` if the member is not running on its node.
+    ///   - `refused` if the member is still in contact with a leader or a majority after up to three seconds.
+    ///   - `halted` if the member's state machine has failed.
+    ///   - `unreachable` if the node cannot be reached.
+    ///   - `outcomeUnknown` if the request was sent but no response arrived.
     public func shrinkCluster(to server: ServerID, timeout: Duration? = nil) async throws {
         try await control(server, .shrink, timeout)
     }
 
-    /// As `shrinkCluster(to:timeout:)`, for the server with an identity only.
+    /// Makes the member with the given ID the only member of its cluster.
+    ///
+    /// A node before release 0.3 ignores `uid` and selects the member by name.
+    ///
+    /// - Warning: This operation can lose data. See `shrinkCluster(to:timeout:)` for the risks and the errors.
     public func shrinkCluster(to server: ServerID, uid: ServerUID, timeout: Duration? = nil) async throws {
         try await control(server, uid: uid, .shrink, timeout)
     }
 
-    /// As `shrinkCluster(to:timeout:)`, even if the server sees a leader or a majority.
+    /// Makes one member the only member of its cluster, even if the member is in contact with a leader or a majority.
+    ///
+    /// - Warning: This operation can lose data. See `shrinkCluster(to:timeout:)` for the risks and the errors.
     public func forceShrinkCluster(to server: ServerID, timeout: Duration? = nil) async throws {
         let (deadline, name) = (deadline(timeout), try ClusterName(server.name))
         let address = try await address(of: server.node, deadline)
         let uid = try await chosenServer(server, at: address, deadline)
         do { try await perform(.forceShrink(name, uid), at: address, of: server.node, deadline) } catch {
             guard error.code == .unsupported else { throw error.treatingTimeoutAsUnknown }
-            // Nodes of earlier releases refuse no shrink.
+            // Earlier releases do not check for a leader or a majority, so the ordinary request has the same effect.
             try await control(server, uid: uid, .shrink, timeLeft(until: deadline))
         }
     }
 
-    /// Removes a member from its cluster, and stops its server once that is committed. The server's data stays on its
-    /// disk.
+    /// Removes a member from its cluster, and stops the member when the removal is committed.
     ///
-    /// If it is not a member any more, its server is only stopped, so the call can be repeated.
+    /// The member's data remains on its node. If the member was already removed, the call only stops the member, so you
+    /// can safely repeat the call.
     ///
-    /// - Returns: the change of members; `nil` if the server was not a member any more.
-    /// - Throws: If the member could not be removed, what `removeMember` throws; the server was not stopped. If it was
-    ///   removed, but its server could not be stopped, what `stopServer` throws, with a message that says so, and
-    ///   `outcomeUnknown` if its node can't be reached or the task is cancelled.
+    /// - Returns: The membership change, or `nil` if the member was already removed.
+    /// - Throws: The errors of `removeMember` if the removal fails. The member is not stopped in that case. If the
+    ///   member was removed but could not be stopped, the message says so, and the code is usually `outcomeUnknown`,
+    ///   even if the task was cancelled.
     @discardableResult
     public func leaveAndStop(_ server: ServerID, timeout: Duration? = nil) async throws -> MemberChanged? {
         try await leave(server, timeout, .stop, toBe: "stopped")
     }
 
-    /// Removes a member from its cluster, and deletes its server once that is committed.
+    /// Removes a member from its cluster, and deletes the member's data when the removal is committed.
     ///
-    /// If it is not a member any more, its server is only deleted, so the call can be repeated.
+    /// If the member was already removed, the call only deletes the data, so you can safely repeat the call.
     ///
-    /// - Returns: the change of members; `nil` if the server was not a member any more.
-    /// - Throws: If the member could not be removed, what `removeMember` throws; the server was not deleted. If it was
-    ///   removed, but its server could not be deleted, what `deleteServer` throws, with a message that says so, and
-    ///   `outcomeUnknown` if its node can't be reached or the task is cancelled.
+    /// - Returns: The membership change, or `nil` if the member was already removed.
+    /// - Throws: The errors of `removeMember` if the removal fails. No data is deleted in that case. If the member was
+    ///   removed but its data could not be deleted, the message says so, and the code is usually `outcomeUnknown`, even
+    ///   if the task was cancelled.
     @discardableResult
     public func leaveAndDelete(_ server: ServerID, timeout: Duration? = nil) async throws -> MemberChanged? {
         try await leave(server, timeout, .delete, toBe: "deleted")
@@ -181,7 +219,7 @@ extension FlotillaClient {
                 "\(server) is not a member of cluster \(meant), but of \(other.cluster); it was not changed"
             )
         }
-        // Somebody may have added a member there since the leader said that there is none.
+        // Another client may have added a member on this node after the leader returned `unknownMember`.
         if changed == nil, own?.contains(where: \.isAlive) == true { changed = try await remove() }
         let ended = own?.filter { changed == nil || $0.uid == changed?.member || !$0.isAlive }
         do {
@@ -189,14 +227,14 @@ extension FlotillaClient {
                 try await control(server, uid: uid, action, timeLeft(until: deadline))
             }
         } catch {
-            // The node has no such server: either it was never started there, or it is deleted already.
+            // The member was never started on the node, or has already been deleted.
             if (error as? FlotillaError)?.code == .unknownServer { return changed }
             throw halfDone(error, server, word)
         }
         return changed
     }
 
-    /// The error for a member that was removed, but whose server was not stopped or deleted.
+    /// Returns the error for a member that was removed from its cluster, but could not be stopped or deleted.
     func halfDone(_ error: any Error, _ server: ServerID, _ word: String) -> FlotillaError {
         let code = error.saysNotDone ? nil : (error as? FlotillaError)?.code
         return FlotillaError(
@@ -204,7 +242,8 @@ extension FlotillaClient {
             "\(server) was removed from its cluster, but was not \(word); try again: \(error.reasonOfEnd)")
     }
 
-    /// The server that a node has of the cluster in `clusterIDs`; `nil` if the name must be enough.
+    /// Returns the ID of the node's member of the cluster that `ClientConfiguration.clusterIDs` selects, or `nil` if
+    /// the member can only be selected by name.
     private func chosenServer(
         _ server: ServerID, at address: NodeAddress, _ deadline: NIODeadline
     ) async throws -> ServerUID? {
@@ -221,7 +260,9 @@ extension FlotillaClient {
         return chosen.uid
     }
 
-    /// - Parameter uid: the only server that is meant; `nil` for the one that has the name.
+    /// Sends a control request to a member's node, and retries while the rejection is temporary.
+    ///
+    /// - Parameter uid: The ID that the member must have, or `nil` to select the member by name.
     private func control(
         _ server: ServerID, uid: ServerUID? = nil, _ action: ServerControl, _ timeout: Duration?
     ) async throws {
@@ -229,7 +270,8 @@ extension FlotillaClient {
         let cluster = try ClusterName(server.name)
         let address = try await address(of: server.node, deadline)
         let uid = if let uid { uid as ServerUID? } else { try await chosenServer(server, at: address, deadline) }
-        // A node takes a moment to notice that the other members are gone.
+        // Retry a rejected shrink until this time, because a node needs a moment to detect that the other members are
+        // down.
         let noticed = min(.now() + .seconds(3), deadline - .milliseconds(500))
         while true {
             let time = deadline.millisecondsLeft
@@ -245,7 +287,7 @@ extension FlotillaClient {
                 guard case .done = response else { throw response.unexpected }
                 return
             } catch {
-                // `busy` means that nothing was done yet and that it will be possible in a moment.
+                // `busy` means that the request had no effect, and that a retry will soon succeed.
                 let isEarly = action == .shrink && error.code == .refused && .now() < noticed
                 guard error.code == .busy || isEarly, deadline > .now() else { throw error.treatingTimeoutAsUnknown }
             }

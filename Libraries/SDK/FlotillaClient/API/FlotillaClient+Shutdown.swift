@@ -3,14 +3,16 @@ import NIOCore
 import Synchronization
 
 extension FlotillaClient {
-    /// How long a queue may take to answer that the client's consumers have left.
+    /// How long a shutdown waits for queues to confirm the removal of the client's consumers.
     private static let patienceWithQueues = Duration.seconds(1)
 
-    /// Ends the sessions and closes all connections. Open commands that were sent fail with `outcomeUnknown`. Other
-    /// open commands and queries fail with `shuttingDown`, and so do later ones.
+    /// Closes the client's sessions and connections.
     ///
-    /// Before that, it cancels the work under locks and waits until that has ended. If such work calls it, it does not
-    /// wait, and the locks stay held until the lease ends.
+    /// Pending commands that were already sent fail with `outcomeUnknown`. All other pending commands and queries, and
+    /// all later calls, fail with `shuttingDown`.
+    ///
+    /// The method first cancels any closures that are running under a lock, and waits for them to return. If you call
+    /// the method from such a closure, it does not wait, and the locks remain held until the session's lease expires.
     public func shutdown() async {
         await endWork()
         await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in
@@ -21,12 +23,12 @@ extension FlotillaClient {
         }
     }
 
-    /// Ends the sessions, and waits until their leaders have taken that in. Call `shutdown` next.
+    /// Closes the sessions, and waits until their leaders have received the requests. Call `shutdown` afterwards.
     ///
-    /// `shutdown` alone does not wait, so a leader that stops at the same moment would miss it. Its cluster would then
-    /// keep the session, with all that belongs to it, until the lease ends.
+    /// `shutdown` alone does not wait, so a leader that stops at the same time could miss the request. The cluster
+    /// would then keep the session and its resources until the lease expires.
     ///
-    /// - Parameter timeout: how long to wait for leaders that do not answer.
+    /// - Parameter timeout: How long to wait for unresponsive leaders.
     package func endSessions(timeout: Duration) async {
         await endWork()
         let deadline = deadline(timeout)
@@ -35,19 +37,20 @@ extension FlotillaClient {
         }
     }
 
-    /// Ends what relies on the sessions: work under locks, and consumers of queues.
+    /// Stops the work that depends on the sessions: closures that run under locks, and queue consumers.
     private func endWork() async {
         let inUse = await holds.close()
         eventLoop.execute { [core] in
             for name in inUse { core.value.cluster(name).session.mustOutliveClient = true }
         }
-        // The end of a session would count deliveries of messages that no consumer has seen.
+        // Remove the consumers explicitly. Just closing the session would increase the delivery count of prefetched
+        // messages that no consumer has seen.
         let subscriptions = queueSubscriptions.withLock { Array($0.values) }
         guard !subscriptions.isEmpty else { return }
-        // In a task of its own, since the caller's may be cancelled.
+        // Use an unstructured task, because the caller's task may be cancelled.
         let leaving = Task {
             for subscription in subscriptions { subscription.removeAllConsumers() }
-            // A queue that is not told learns it from the end of the session.
+            // Errors can be ignored, because a queue also removes a consumer when its session ends.
             for subscription in subscriptions { try? await subscription.waitUntilSent() }
         }
         let limit = eventLoop.scheduleTask(in: Self.patienceWithQueues.timeAmount) { leaving.cancel() }

@@ -3,20 +3,29 @@ import NIOCore
 
 /// Upgrades of fleets in which an operator approves new versions of state machines (`machine-upgrade: manual`).
 extension FlotillaClient {
-    /// Returns which versions the nodes can run, which are approved, and which clusters run older ones.
+    /// Returns the state machine versions that the nodes support, the approved versions, and the clusters that still
+    /// run older versions.
     ///
-    /// - Throws: `FlotillaError` if no node has answered.
+    /// - Throws: `FlotillaError` if no node responds.
     public func upgradeStatus(timeout: Duration? = nil) async throws -> UpgradeStatus {
         try await upgradeStatus(deadline(timeout))
     }
 
-    /// Approves, on all nodes, the versions that all of them can run, and the highest format level. Clusters then upgrade
-    /// to these, and no node can go back to an earlier release.
+    /// Finishes a rolling upgrade by approving the new state machine versions and format level.
     ///
-    /// - Parameter isForced: whether to leave out nodes that don't answer or run older code. Clusters with a member
-    ///   there upgrade only once these nodes run newer code. They learn from the other nodes what is approved.
-    /// - Returns: the approved versions, and the nodes that were left out, with the reasons.
-    /// - Throws: `FlotillaError` with `refused` and the list of such nodes, unless forced.
+    /// The call approves, on every node, the highest format level and the highest versions that all nodes support. The
+    /// clusters then upgrade to these versions.
+    ///
+    /// - Important: After this call, you cannot roll a node back to an earlier release.
+    ///
+    /// - Parameters:
+    ///   - isForced: Whether to skip nodes that do not respond or that run older code. A cluster with a member on a
+    ///     skipped node upgrades only when that node runs the newer code. Skipped nodes learn of the approval from the
+    ///     other nodes.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Returns: The approved versions, and a description of each skipped node that includes the reason.
+    /// - Throws: `FlotillaError` with the code `refused` if `isForced` is `false` and a node does not respond or runs
+    ///   older code. The message lists those nodes.
     @discardableResult
     public func finishUpgrade(
         isForced: Bool = false, timeout: Duration? = nil
@@ -32,7 +41,7 @@ extension FlotillaClient {
         for node in ready {
             let response = try await send(.approveVersions(approved), to: node.address, of: node.name, deadline)
             guard case .done = response else { throw response.unexpected }
-            // A node refuses a level that it does not know.
+            // Send each node the format level of its own release, because a node rejects unknown levels.
             let level = node.versions?.release.formatLevel ?? .original
             _ = try await ask(.approveFormatLevel(level), at: node.address, of: node.name, deadline)
         }
@@ -62,7 +71,7 @@ extension FlotillaClient {
             nodes: nodes, clusters: Array(clusters.values), silent: missing + answers.compactMap(\.silence))
     }
 
-    /// The versions that a node can run; `nil` from a node of the first release.
+    /// Returns the versions that a node supports, or `nil` if the node runs release 0.1.
     private func versions(at address: NodeAddress, _ deadline: NIODeadline) async throws -> NodeVersions? {
         let response: ClientResponse
         do throws(FlotillaError) { response = try await send(.listVersions, to: address, deadline) } catch {
@@ -75,7 +84,7 @@ extension FlotillaClient {
 }
 
 extension ClusterPage.Cluster {
-    /// Whether the other answer has a higher version of the cluster's state machine.
+    /// Returns whether `other` reports a higher version of the cluster's state machine.
     fileprivate func isBehind(_ other: ClusterPage.Cluster) -> Bool {
         guard let theirs = other.version else { return false }
         return version.map { $0 < theirs } ?? true

@@ -4,50 +4,55 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// A client of a fleet of nodes, and of the clusters on them.
+/// A client for a fleet of Flotilla nodes and the clusters that they host.
+///
+/// Create one client and share it between the tasks of your application:
 ///
 /// ```swift
-/// let client = try await FlotillaClient.connect(to: [NodeAddress("127.0.0.1:7401")])
-/// let store = try client.cluster(ClusterName("kv"), of: KeyValue.self)
-/// let result = try await store.process(.put(key, value, ifIndex: nil))
+/// let client = try await FlotillaClient.connect(to: "127.0.0.1:7401")
+/// let visits = try await client.create("visits", of: Counter.self)
+/// let total = try await visits.process(Counter.Command(amount: 1)).reply
 /// await client.shutdown()
 /// ```
 ///
-/// - **Connect**: `connect` takes the addresses of one or more nodes, the endpoints, and returns once one of them
-///   answers. The client finds the other nodes through these.
-/// - **Clusters**: `cluster(_:of:)` returns a `ClusterClient` for commands, queries and members.
-///   `ClusterClient.pipeline` is the fastest way to send many commands. The other calls of this class manage clusters,
-///   servers and nodes.
-/// - **Sessions**: the first command to a cluster opens a session with it, which the client keeps alive. The cluster
-///   applies each command of a session only once, however often it is sent. If a session expires because the client was
-///   cut off, the client opens another.
-/// - **Retries**: until the deadline of a call, the client looks for the leader and sends again what failed.
-///   `FlotillaError.Code` says whether a command that failed was applied; `outcomeUnknown` means that it may have been.
-/// - **Cancellation**: a call whose task is cancelled ends within a moment. It throws `CancellationError`, or the
-///   `FlotillaError` of a timeout if it has asked a node already or can throw nothing else.
-/// - **Shutdown**: call `shutdown()` before you release a client. Its connections stay open until then.
+/// - **Connections.** `connect` takes the addresses of one or more nodes, called *endpoints*, and returns when one of
+///   them responds. The client discovers the other nodes through the endpoints.
+/// - **Clusters.** `create` and `cluster(_:of:)` return a ``ClusterClient``, which sends commands and queries. For the
+///   highest throughput, use a ``Pipeline``. The other methods of this class manage clusters, members and nodes. In API
+///   names, a *server* is a member: one cluster's replica on one node.
+/// - **Sessions.** The first command to a cluster opens a session, which the client keeps alive. The cluster applies
+///   each command of a session only once, even if the client resends the command. If a session expires during a network
+///   partition, the client opens a new session.
+/// - **Timeouts and retries.** The client looks for the leader and retries failed requests until the call's timeout
+///   expires. A `timeout` of `nil` selects ``ClientConfiguration/timeout``. If a command fails, `FlotillaError.fate`
+///   tells you whether the command was applied, was not applied, or has an unknown outcome.
+/// - **Cancellation.** A call throws `CancellationError` shortly after its task is cancelled. If the call has already
+///   sent a request, or can only throw `FlotillaError`, it throws the same error as for a timeout instead.
+/// - **Shutdown.** Call `shutdown()` when you no longer need the client. Releasing a client does not close its
+///   connections.
 public final class FlotillaClient: Sendable {
-    /// The settings that the client was connected with.
+    /// The settings with which the client was created.
     public let configuration: ClientConfiguration
-    /// The event loop on which the client does all its work. It also calls the handlers of pipelines.
+    /// The event loop that runs the client's network I/O and the notification handlers of its pipelines.
     public let eventLoop: any EventLoop
     let submissions: SubmissionQueue
     let core: NIOLoopBoundBox<ClientCore>
     /// The subscription that the client's consumers share, for each queue.
     let queueSubscriptions = Mutex<[ClusterName: QueueSubscription]>([:])
-    /// The work that must end before the client's sessions do.
+    /// The work that must finish before the client closes its sessions.
     let holds = SessionHolds()
-    /// Objects of the modules above this one that live as long as the client, by name.
+    /// Objects that higher-level modules attach to the client for its lifetime, by name.
     private let companions = Mutex<[String: any Sendable]>([:])
 
-    /// Makes a client that connects at its first operation.
+    /// Creates a client that connects when it is first used.
     ///
-    /// - Throws: `FlotillaError` with `invalidArgument` for a configuration that makes no sense, or without endpoints.
+    /// - Throws: `FlotillaError` with the code `invalidArgument` if the configuration is invalid or `endpoints` is
+    ///   empty.
     package convenience init(endpoints: [NodeAddress], configuration: ClientConfiguration) throws(FlotillaError) {
         try self.init(endpoints: endpoints, configuration: configuration, certificates: nil)
     }
 
-    /// - Parameter certificates: those in the directory of the configuration, if they were read already.
+    /// - Parameter certificates: The contents of `configuration.certsDirectory`, or `nil` if they have not been loaded.
     private init(
         endpoints: [NodeAddress], configuration: ClientConfiguration, certificates: ClientCertificates?
     ) throws(FlotillaError) {
@@ -69,11 +74,17 @@ public final class FlotillaClient: Sendable {
         }
     }
 
-    /// Makes a client, and returns once it is connected to a node.
+    /// Creates a client, and waits until the client is connected to at least one node.
     ///
-    /// - Parameter endpoints: the addresses of one or more nodes of the fleet.
-    /// - Throws: `FlotillaError` with `unreachable` if no node answers within `ClientConfiguration.timeout`, or with
-    ///   `invalidArgument` for a configuration that makes no sense, or for certificates that can't be used.
+    /// Call `shutdown()` when you no longer need the client.
+    ///
+    /// - Parameters:
+    ///   - endpoints: The addresses of one or more nodes of the fleet. Pass several addresses, so that the client can
+    ///     connect while a node is down.
+    ///   - configuration: The client's settings.
+    /// - Throws: `FlotillaError` with the code `unreachable` if no node responds within
+    ///   ``ClientConfiguration/timeout``, or `invalidArgument` if `endpoints` is empty, a setting is invalid or the
+    ///   certificates are unusable.
     public static func connect(
         to endpoints: [NodeAddress], configuration: ClientConfiguration = ClientConfiguration()
     ) async throws(FlotillaError) -> FlotillaClient {
@@ -90,20 +101,24 @@ public final class FlotillaClient: Sendable {
         return client
     }
 
-    /// Returns a client for one cluster. Does not check that the cluster exists.
+    /// Returns a handle for the cluster with the given name.
     ///
-    /// - Parameter machine: the type of the cluster's state machine. The caller must know it: commands of another type
-    ///   are rejected as `malformed`, or misunderstood.
+    /// This method contacts no node, so it does not check that the cluster exists.
+    ///
+    /// - Parameters:
+    ///   - name: The name of the cluster.
+    ///   - machine: The type of the cluster's state machine. The client does not verify the type. A cluster that runs a
+    ///     different state machine rejects the commands as `malformed`, or misinterprets them.
     public func cluster<Machine: StateMachine>(
         _ name: ClusterName, of machine: Machine.Type = Machine.self
     ) -> ClusterClient<Machine> {
         cluster(name, running: nil)
     }
 
-    /// Returns a client for one cluster that must have a certain state machine. If it has another, all commands and
-    /// queries fail with `invalidArgument`.
+    /// Returns a handle that checks the cluster's state machine. If the cluster runs a different state machine, all
+    /// commands and queries fail with `invalidArgument`.
     ///
-    /// - Parameter machine: the name of the machine in the nodes' registries; `nil` for any.
+    /// - Parameter machine: The name under which the state machine is registered, or `nil` to skip the check.
     package func cluster<Machine: StateMachine>(
         _ name: ClusterName, running machine: String?, of type: Machine.Type = Machine.self
     ) -> ClusterClient<Machine> {
@@ -111,7 +126,8 @@ public final class FlotillaClient: Sendable {
         return ClusterClient(client: self, name: name, route: route, machine: machine)
     }
 
-    /// An object that lives as long as the client, made at its first use. It must not retain the client.
+    /// Returns the object that is attached to the client under `name`, and creates the object on first use. The object
+    /// lives as long as the client, and must not retain the client.
     package func companion<Companion: Sendable>(_ name: String, _ make: () -> Companion) -> Companion {
         companions.withLock { companions in
             if let known = companions[name] as? Companion { return known }
@@ -121,7 +137,7 @@ public final class FlotillaClient: Sendable {
         }
     }
 
-    /// What the client has counted since it was connected.
+    /// Returns statistics about the client's requests, sessions and connections since the client was created.
     public func counters() async -> ClientCounters {
         await withCheckedContinuation { continuation in
             eventLoop.execute { [core] in continuation.resume(returning: core.value.counters) }
@@ -133,28 +149,29 @@ public final class FlotillaClient: Sendable {
         .now() + (timeout ?? configuration.timeout).timeAmount
     }
 
-    /// Has the event loop take what was submitted.
+    /// Schedules the event loop to drain the submission queue.
     func wake() {
         eventLoop.execute { [core] in core.value.drain() }
     }
 
-    /// Whether each endpoint is connected, or could not be reached.
+    /// Returns whether the connection attempt to every endpoint has either succeeded or failed.
     func hasTriedAllEndpoints() async throws(FlotillaError) -> Bool {
         try await onLoop { core, complete in complete(.success(core.hasTriedAllEndpoints)) }
     }
 
-    /// How long a cancelled task still waits for the event loop. So the requests by which it cleans up are answered, and
-    /// it learns the outcome of one that is about to be.
+    /// How long a cancelled task continues to wait for a result. The delay lets the task complete cleanup requests, and
+    /// learn the outcome of a request that is about to finish.
     private static let patienceAfterCancellation = TimeAmount.milliseconds(200)
 
-    /// Runs `body` on the event loop, and suspends until it calls back, which it must do exactly once.
+    /// Runs `body` on the event loop, and suspends until `body` calls its completion handler. `body` must call the
+    /// handler exactly once.
     ///
-    /// - Throws: what `body` reports. If the task is cancelled, `timeout`, as if the deadline had come: a request may be
-    ///   carried out or not.
+    /// - Throws: The error that `body` reports, or `timeout` if the task is cancelled. As after a real timeout, a
+    ///   request may or may not have been executed.
     func onLoop<Value: Sendable>(
         _ body: @escaping @Sendable (ClientCore, @escaping (Result<Value, FlotillaError>) -> Void) -> Void
     ) async throws(FlotillaError) -> Value {
-        // The first result counts.
+        // `body` and the cancellation handler can both complete the promise. The first result wins.
         let promise = eventLoop.makePromise(of: Result<Value, FlotillaError>.self)
         eventLoop.execute { [core] in body(core.value) { promise.succeed($0) } }
         let result: Result<Value, FlotillaError> = await withTaskCancellationHandler {

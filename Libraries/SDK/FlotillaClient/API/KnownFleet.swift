@@ -1,11 +1,13 @@
 import FlotillaWire
 import Synchronization
 
-/// The fleet in which a client has looked for clusters. The client creates none in any other.
+/// Remembers the fleet in which a client has searched for clusters, so that the client never creates a cluster in a
+/// different fleet.
 final class KnownFleet: Sendable {
     private let identities = Mutex<Set<FleetID>>([])
 
-    /// Whether an answer comes from that fleet. The first fleet that answers is the client's.
+    /// Returns whether a search result comes from the known fleet. The first fleet that responds becomes the known
+    /// fleet.
     func admits(_ search: ClusterSearch) -> Bool {
         identities.withLock { known in
             guard known.isEmpty || !known.isDisjoint(with: search.fleets) else { return false }

@@ -2,13 +2,13 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// The results of commands and queries of a pipeline that arrived at about the same time.
+/// A batch of results for the commands and queries that were submitted to a pipeline.
 public struct NotificationBatch<Machine: StateMachine>: Sendable {
-    /// A command that was applied.
+    /// The reply and the log index of an applied command.
     public struct Applied: Sendable {
-        /// The reply of the state machine.
+        /// The value that the state machine returned.
         public var reply: Machine.Reply
-        /// The index of the command in the log.
+        /// The index of the command in the Raft log.
         public var index: LogIndex
 
         @inlinable
@@ -20,22 +20,24 @@ public struct NotificationBatch<Machine: StateMachine>: Sendable {
 
     /// The result of one command.
     public struct CommandNotification: Sendable {
-        /// The number that was given to `submit`.
+        /// The correlation number that you passed to `submit` with the command.
         public var correlation: UInt64
-        /// The reply, or the reason why there is none. The code of the error says whether the command was applied.
+        /// The command's reply or error. The error's `fate` tells you whether the command was applied.
         public var result: Result<Applied, FlotillaError>
     }
 
     /// The result of one query.
     public struct QueryNotification: Sendable {
-        /// The number that was given to `submit`.
+        /// The correlation number that you passed to `submit` with the query.
         public var correlation: UInt64
-        /// The answer, or the reason why there is none.
+        /// The value that the state machine returned, or the error if the query failed.
         public var result: Result<Machine.Answer, FlotillaError>
     }
 
-    /// The commands. Those that went over one connection are in the order in which they were applied.
+    /// The results of commands. Commands that were sent over the same connection appear in the order in which they were
+    /// applied.
     public var commands: [CommandNotification] = []
+    /// The results of queries.
     public var queries: [QueryNotification] = []
 
     @inlinable
@@ -61,7 +63,7 @@ extension NotificationBatch.CommandNotification {
                 item, as: Machine.Reply.self, what: "the command was applied, but its reply")
             result = .success(NotificationBatch.Applied(reply: reply, index: item.index))
         } catch {
-            // If there is a reply, the command was applied. `malformed` would say that it changed nothing.
+            // An undecodable reply still proves that the command was applied. `malformed` would imply the opposite.
             result = .failure(item.body == nil ? error : FlotillaError(.replyGone, error.message))
         }
     }
@@ -79,13 +81,30 @@ extension NotificationBatch.QueryNotification {
     }
 }
 
-/// Sends many commands and queries without waiting for each: the fastest way. The results come back in batches.
+/// Sends many commands and queries to a cluster without waiting for each result.
 ///
-/// Submitting never suspends. It can be done from any thread, and also from the handler, which causes no thread switch.
-/// Each accepted command or query with a correlation is notified exactly once.
+/// A pipeline gives the highest throughput. Submit each operation with a *correlation number* of your choice. The
+/// pipeline passes the results to your handler in batches, each result with its number:
 ///
-/// Commands are sent in the order of their submission. A command that has to be sent again, because it was rejected or
-/// not answered, may be applied after later ones.
+/// ```swift
+/// let pipeline = visits.pipeline { batch in
+///     for command in batch.commands {
+///         print(command.correlation, command.result)
+///     }
+/// }
+/// for number in UInt64(1)...100 {
+///     try pipeline.submit(Counter.Command(amount: 1), correlation: number)
+/// }
+/// ```
+///
+/// The handler receives exactly one result for each accepted operation that has a correlation number, even if you
+/// release the pipeline first.
+///
+/// Submitting never suspends, and is safe on any thread. Submitting from the handler avoids a thread switch. At the
+/// client's limit of operations in flight, the pipeline rejects submissions. Use ``AsyncPipeline`` to wait instead.
+///
+/// The pipeline sends commands in the order of submission. However, a command that the client resends after a rejection
+/// or a lost response may be applied after later commands.
 public final class Pipeline<Machine: StateMachine>: Sendable {
     private let client: FlotillaClient
     private let route: Int
@@ -103,8 +122,8 @@ public final class Pipeline<Machine: StateMachine>: Sendable {
         hasSession = client.configuration.exactlyOnce
         self.timeout = (timeout ?? client.configuration.timeout).timeAmount
         number = Int(truncatingIfNeeded: client.submissions.nextNumber())
-        // The pipelines of a client are spread over its connections. Each one stays on the same connection, to keep its
-        // order.
+        // Spread the pipelines over the client's connections. Each pipeline uses one connection, which preserves the
+        // order of its commands.
         let lane = number % client.configuration.connectionsPerNode
         route = client.submissions.route(RouteKey(cluster: cluster, lane: lane, machine: machine))
         client.submissions.register(pipeline: number, deliver: deliver)
@@ -124,14 +143,18 @@ public final class Pipeline<Machine: StateMachine>: Sendable {
         client.eventLoop.execute { [core = client.core, number] in core.value.forget(pipeline: number) }
     }
 
-    /// Submits a command.
+    /// Submits a command, whose result is later passed to the pipeline's handler.
     ///
     /// - Parameters:
-    ///   - correlation: a number that the notification repeats.
-    ///   - priority: with `low`, the leader appends the command when commands of normal priority leave room. Commands
-    ///     of low priority keep their own order.
-    /// - Throws: `FlotillaError` with `busy` if the client has as many commands in flight as its configuration allows,
-    ///   `tooLarge` or `shuttingDown`. The command was not submitted then.
+    ///   - command: The command to apply.
+    ///   - correlation: A number of your choice that identifies the command's result.
+    ///   - priority: With `low`, the leader appends the command when normal commands leave spare capacity. Low-priority
+    ///     commands stay in order relative to each other.
+    /// - Throws: `FlotillaError` if the command was not submitted:
+    ///   - `busy` if the client has reached ``ClientConfiguration/openCommands`` or
+    ///     ``ClientConfiguration/openCommandBytes``.
+    ///   - `tooLarge` if the encoded command exceeds 16 MiB.
+    ///   - `shuttingDown` if the client has been shut down.
     @inlinable
     public func submit(
         _ command: Machine.Command, correlation: UInt64, priority: CommandPriority = .normal
@@ -141,18 +164,24 @@ public final class Pipeline<Machine: StateMachine>: Sendable {
         }
     }
 
-    /// Submits a command that is not notified, not even if it fails. `ClientCounters.unnotifiedFailures` counts those that
-    /// do. Otherwise as `submit(_:correlation:priority:)`.
+    /// Submits a command and discards its result.
+    ///
+    /// The handler is not called, even if the command fails. ``ClientCounters/unnotifiedFailures`` counts such
+    /// failures.
+    ///
+    /// - Throws: The same errors as `submit(_:correlation:priority:)`.
     public func submit(_ command: Machine.Command, priority: CommandPriority = .normal) throws(FlotillaError) {
         try submit(OperationKind(priority), to: .nobody, 0) { buffer in
             CommandItem.append(hasSession: hasSession, into: &buffer) { command.encode(into: &$0) }
         }
     }
 
-    /// Submits commands in order, as many as the configuration of the client allows.
+    /// Submits commands in order, until the client reaches its limit of operations in flight.
     ///
-    /// - Returns: how many were accepted. Submit the rest again once notifications have come.
-    /// - Throws: `FlotillaError` with `tooLarge` or `shuttingDown`, if the first command was refused for this reason.
+    /// - Returns: The number of commands accepted from the start of the collection, which can be zero. Submit the
+    ///   remaining commands after results have arrived.
+    /// - Throws: `FlotillaError` with the code `tooLarge` or `shuttingDown` if the first command is rejected for that
+    ///   reason.
     @inlinable
     public func submit(
         contentsOf commands: some RandomAccessCollection<(command: Machine.Command, correlation: UInt64)>,
@@ -167,8 +196,12 @@ public final class Pipeline<Machine: StateMachine>: Sendable {
         }
     }
 
-    /// Submits queries in order, as many as the configuration of the client allows. Otherwise as `submit(contentsOf:)`
-    /// for commands.
+    /// Submits queries in order, until the client reaches its limit of operations in flight.
+    ///
+    /// - Returns: The number of queries accepted from the start of the collection, which can be zero. Submit the
+    ///   remaining queries after results have arrived.
+    /// - Throws: `FlotillaError` with the code `tooLarge` or `shuttingDown` if the first query is rejected for that
+    ///   reason.
     @inlinable
     public func submit(
         contentsOf queries: some RandomAccessCollection<(query: Machine.Query, correlation: UInt64)>,
@@ -183,10 +216,11 @@ public final class Pipeline<Machine: StateMachine>: Sendable {
         }
     }
 
-    /// Submits a query. Its notification is among the `queries` of a batch. Queries are not ordered relative to
-    /// commands.
+    /// Submits a query, whose result is later passed to the handler in ``NotificationBatch/queries``.
     ///
-    /// - Throws: as `submit(_:correlation:)`.
+    /// Queries are not ordered relative to commands, so a query may not see a command that is still in flight.
+    ///
+    /// - Throws: The same errors as `submit(_:correlation:priority:)`.
     @inlinable
     public func submit(
         query: Machine.Query, consistency: QueryConsistency = .consistent, correlation: UInt64
@@ -224,7 +258,7 @@ public final class Pipeline<Machine: StateMachine>: Sendable {
         return accepted
     }
 
-    /// Submits an encoded command. If there is no room, the command waits for its turn.
+    /// Submits an encoded command. If the client is at its limit of operations in flight, the command is queued.
     func submitOrWait(_ item: ByteBuffer, correlation: UInt64) throws(FlotillaError) {
         let admission = client.submissions.submitOrWait(
             SubmissionQueue.Waiter(
@@ -236,12 +270,13 @@ public final class Pipeline<Machine: StateMachine>: Sendable {
 }
 
 extension ClusterClient {
-    /// Makes a pipeline that passes its notifications to a handler.
+    /// Creates a pipeline that passes the results of its commands and queries to a handler.
     ///
     /// - Parameters:
-    ///   - timeout: the limit for each command or query, counted from its submission; `nil` for
-    ///     `ClientConfiguration.timeout`.
-    ///   - onNotifications: called on the client's event loop, so it must not block. It may submit to the pipeline.
+    ///   - timeout: The time limit for each command or query, measured from its submission, or `nil` to use
+    ///     ``ClientConfiguration/timeout``.
+    ///   - onNotifications: The handler for each batch of results. The handler runs on the client's event loop and must
+    ///     not block. It may submit more operations to the pipeline.
     @inlinable
     public func pipeline(
         timeout: Duration? = nil, onNotifications: @escaping @Sendable (NotificationBatch<Machine>) -> Void

@@ -1,12 +1,12 @@
 import FlotillaWire
 
-/// A node that did not answer.
+/// A node that was unreachable, or that failed to respond to a request.
 public struct SilentNode: Equatable, Sendable, CustomStringConvertible {
-    /// Its name, if the client knows it.
+    /// The node's name, or `nil` if the client does not know the name.
     public var name: NodeName?
-    /// The address at which the client has tried to reach it.
+    /// The address at which the client tried to reach the node.
     public var address: NodeAddress
-    /// Why it did not answer.
+    /// A human-readable description of the failure.
     public var reason: String
     /// Whether the address is one of the client's endpoints.
     var isEndpoint = false

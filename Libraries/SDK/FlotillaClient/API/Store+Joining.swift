@@ -4,28 +4,34 @@ import Logging
 import NIOCore
 
 extension Store {
-    /// Has this node join the store of another node, and returns once it votes there. **The data in this node's own
-    /// store is discarded.** Does nothing if the node is already a member.
+    /// Joins this node to another node's store, and waits until this node's member is a voter.
     ///
-    /// Before anything is discarded, these must hold: the other store has a leader, the same state machine and room for
-    /// a member; the nodes are connected; this node is a member of the other store; and no node has joined this one's
-    /// store. So if two nodes join each other, at most one of them discards its store. If the call fails up to then,
-    /// this node's store stays as it was.
+    /// The call does nothing if this node is already a voter in that store.
     ///
-    /// If it fails later, the node is removed from the other store again and starts a new, empty store of its own,
-    /// whose state machine has no settings. That may take some seconds beyond the timeout. If the node can't be
-    /// removed, it stays a member and may still catch up; the error says so.
+    /// - Warning: Joining discards the data in this node's current store.
+    ///
+    /// The data is discarded only after all the following conditions hold. An earlier failure leaves the data intact.
+    ///
+    /// - The other store has a leader, runs the same state machine, and is below the limit of 15 members.
+    /// - The nodes are connected, and this node has been added to the other store.
+    /// - No other node has joined this node's store in the meantime. If two nodes join each other concurrently, at most
+    ///   one of them discards its store.
+    ///
+    /// After a later failure, the node is removed from the other store, and starts a new, empty store whose state
+    /// machine has no settings. This cleanup can take several seconds beyond the timeout. If the removal fails, the
+    /// error says so, and the node remains a member and may still catch up.
     ///
     /// - Parameters:
-    ///   - address: any node that has the other store.
-    ///   - timeout: the limit for the whole call; `nil` for `ClientConfiguration.timeout`.
-    /// - Throws: `FlotillaError`:
-    ///   - `unknownCluster` if one of the two stores is not running.
-    ///   - `unreachable` if the other node can't be reached.
-    ///   - `invalidArgument` if the two can't share a store.
-    ///   - `clusterChangeNotPermitted` if another node is joining this one's store, or if the other node is a member of
-    ///     this one's store and has lost its data.
-    ///   - `notUpToDate` if the new member did not get the log in time.
+    ///   - address: The address of any node that runs the other store.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Throws: `FlotillaError`. The codes include:
+    ///   - `unknownCluster` if either store is not running.
+    ///   - `unreachable` if the other node cannot be reached.
+    ///   - `invalidArgument` if the state machines differ, the other store has 15 members, or another node of that
+    ///     store has this node's name.
+    ///   - `clusterChangeNotPermitted` if another node is joining this node's store, or if the other node is a member
+    ///     of this node's store and has lost its data.
+    ///   - `notUpToDate` if the new member did not catch up in time.
     public func join(_ address: NodeAddress, timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         let own = try await locate(deadline)
@@ -50,7 +56,7 @@ extension Store {
         guard other.node.id != node.id else { return }
         try await other.waitForLeader(timeout: client.timeLeft(until: deadline))
         let there = try await other.cluster.location(timeout: client.timeLeft(until: deadline))
-        // Asks the leader, since the other node may not know yet that this one is a member.
+        // Ask the leader, because the other node may not know yet that this node is a member.
         if there.cluster == own.cluster,
             let member = try await other.cluster.members(timeout: client.timeLeft(until: deadline)).configuration
                 .member(own.local)
@@ -61,25 +67,28 @@ extension Store {
         let listed = there.configuration.members.first { $0.id.node == node.name }
         try await checkThatMayJoin(there, at: other, instead: listed, own)
         try await connectToMembers(of: there, deadline)
-        // A member of the same name from an earlier time. Its data is on another disk, or lost.
+        // Remove an earlier member with this node's name. Its data is in another data directory, or is lost.
         if let listed { try await other.remove(listed.id, deadline) }
-        // The new member has no vote until it has the log, so the other store loses nothing if it never starts.
+        // The new member cannot vote until it has caught up, so the other store keeps its quorum if the member never
+        // starts.
         let member = try await addThisNode(to: other, deadline)
-        // The other node has joined this one's store in the meantime.
+        // The other node has joined this node's store in the meantime.
         if member == own.local { return }
-        // A node replaces a removed server of the same store by itself. To leave that store now would remove the new member.
+        // When a node rejoins the same store, it replaces its removed member automatically. Leaving that store now
+        // would remove the new member.
         if there.cluster != own.cluster { try await discard(own, toJoin: other, deadline) }
         do {
             try await other.cluster.waitForVote(of: member, timeout: client.timeLeft(until: deadline))
         } catch {
-            // In a task of its own, so that a cancelled caller does not leave a member behind that does not exist.
+            // Use an unstructured task, so that cancellation cannot leave a nonexistent member in the other store.
             try await Task { try await restore(own, after: error, at: other) }.value
             throw error
         }
         if let listed, listed.nodeID != node.id { await rebuildOtherMembers() }
     }
 
-    /// Has the other clusters replace the members that this node had on its earlier disk. The store is joined in any case.
+    /// Asks the other clusters to replace the members from this node's previous data directory. A failure is only
+    /// logged, because the join has already succeeded.
     private func rebuildOtherMembers() async {
         do { try await client.rebuildNode(node.name) } catch {
             client.configuration.logger.warning(
@@ -87,10 +96,11 @@ extension Store {
         }
     }
 
-    /// Adds this node to the other store. If that fails, the node is no member there.
+    /// Adds this node to the other store. If the outcome is unknown, removes the node again before throwing.
     private func addThisNode(to other: Store, _ deadline: NIODeadline) async throws -> ServerUID {
         do { return try await other.add(node.name, deadline) } catch {
-            // It may have been added all the same. It would start as soon as this node's own store is reset.
+            // The member may have been added despite the error, and would start as soon as this node's own store is
+            // reset.
             if (error as? FlotillaError)?.code == .outcomeUnknown {
                 try await Task { try await removeNewMember(after: error, from: other) }.value
             }
@@ -98,7 +108,8 @@ extension Store {
         }
     }
 
-    /// Removes this node from its own store, and deletes the data. The node can start its member of the other one then.
+    /// Removes this node from its own store and deletes the data, so that the node can start its member of the other
+    /// store.
     private func discard(_ own: Located, toJoin other: Store, _ deadline: NIODeadline) async throws {
         var hasLeft = false
         do {
@@ -106,7 +117,7 @@ extension Store {
             try await checkThatNoNodeJoins(own, deadline)
             try await delete(own, deadline)
         } catch {
-            // The answer to the deletion may be lost, although the store is deleted.
+            // The store may have been deleted even though the response was lost.
             try await Task { [hasLeft] in
                 let isDeleted = await isGone(own)
                 if hasLeft || isDeleted {
@@ -120,8 +131,8 @@ extension Store {
         forgetCluster()
     }
 
-    /// Throws if another node has joined this one's store, which has no other members: that node may have discarded its
-    /// own store for it.
+    /// Throws if this node was its store's only member and another node has joined since. That node may already have
+    /// discarded its own store.
     private func checkThatNoNodeJoins(_ own: Located, _ deadline: NIODeadline) async throws {
         guard own.configuration.members.allSatisfy({ $0.uid == own.local }) else { return }
         let others = try await locate(deadline).configuration.members.filter { $0.uid != own.local }
@@ -133,18 +144,18 @@ extension Store {
         )
     }
 
-    /// Whether the node says that it does not have this store any more. It may have a member of the other one by now, which
-    /// has the same name.
+    /// Returns whether the node confirms that it no longer hosts the store `own`. Compares cluster IDs, because the
+    /// node may already host a member of the other store, which has the same name.
     private func isGone(_ own: Located) async -> Bool {
         do {
             return try await locate(.now() + .seconds(5)).cluster != own.cluster
         } catch { return (error as? FlotillaError)?.code == .unknownCluster }
     }
 
-    /// Removes the new member from the other store; its server was never started.
+    /// Removes this node's new member, which has never started, from the other store.
     private func removeNewMember(after failure: any Error, from other: Store) async throws {
-        // If both nodes have the same store by now, the other one has joined this one's. Its member here must stay. Without an
-        // answer of both, that is not assumed.
+        // If both nodes now run the same store, the other node has joined this node's store, and this node's member
+        // must stay. If either node does not respond, assume that the stores differ.
         let (here, there) = (try? await locate(.now() + .seconds(1)), try? await other.locate(.now() + .seconds(1)))
         if let here, here.cluster == there?.cluster { return }
         do {
@@ -157,7 +168,7 @@ extension Store {
         }
     }
 
-    /// Throws for conditions that would otherwise make joining fail after the own store is discarded.
+    /// Checks in advance for conditions that would make the join fail after this node's store has been discarded.
     private func checkThatMayJoin(
         _ there: Located, at other: Store, instead listed: Member?, _ own: Located
     ) async throws {
@@ -166,7 +177,8 @@ extension Store {
                 .invalidArgument,
                 "the store of \(other.node.name) has the state machine \(there.machine), this one \(own.machine)")
         }
-        // The other node has lost its disk and started an empty store. The last copies of its old data are here.
+        // If the other node is a member of this store but runs a different store, it has lost its data directory and
+        // started an empty store. Joining that store could discard the last copy of the data.
         let isMemberHere = own.configuration.members.contains { $0.id.node == other.node.name }
         guard there.cluster == own.cluster || !isMemberHere else {
             throw FlotillaError(
@@ -184,7 +196,7 @@ extension Store {
         if let listed, listed.nodeID != node.id {
             var configuration = client.configuration
             configuration.timeout = .seconds(1)
-            // If a node with the other identity answers there, it is alive, and its member must not be removed.
+            // If the node with the listed ID still responds at its address, its member must not be removed.
             let found = try? await Store.connect(to: listed.address, id: id, configuration: configuration)
             namesake = namesake || found?.node.id == listed.nodeID
             await found?.shutdown()
@@ -214,7 +226,7 @@ extension Store {
         }
     }
 
-    /// Connects the node with the other members' nodes. Only the leader's must be reachable.
+    /// Connects this node to the nodes of the other store's members. Only the leader's node must be reachable.
     private func connectToMembers(of there: Located, _ deadline: NIODeadline) async throws {
         for member in there.configuration.members where member.id.node != node.name {
             let isLeader = member.uid == there.leader
@@ -224,19 +236,22 @@ extension Store {
                     node.name, to: member.id.node, at: member.address,
                     timeout: isLeader ? time : min(time, .seconds(1)))
             } catch  where !isLeader {
-                // That node is down. It learns of this one from the others.
+                // The member's node is down. It will learn of this node from the other nodes.
             }
         }
     }
 
-    /// Removes this node's member from the store, and deletes its data once that is committed. The store does not run
-    /// on the node then, and can be started as a new one. If the node is the only member, all data of the store is
-    /// deleted.
+    /// Removes this node from the store, and deletes the node's copy of the data when the removal is committed.
     ///
-    /// - Throws: `FlotillaError` with `unknownCluster` if the store does not run on the node; with `noLeader` or
-    ///   `timeout`, for example, if the other members could not be asked in time; with `outcomeUnknown` if they may
-    ///   have removed the member or not. The data was not deleted in any of these cases. If the member was removed, but
-    ///   its data could not be deleted, the message says so: call this again.
+    /// Afterwards the node runs no store, and `start` creates a new store. If the member was removed but its data could
+    /// not be deleted, the error message says so. Repeat the call in that case.
+    ///
+    /// - Warning: If this node is the only member, the call deletes all data of the store.
+    ///
+    /// - Throws: `FlotillaError`. No data was deleted in these cases:
+    ///   - `unknownCluster` if the store is not running on the node.
+    ///   - `noLeader` or `timeout` if the other members did not respond in time.
+    ///   - `outcomeUnknown` if the member may or may not have been removed.
     public func reset(timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         let own = try await locate(deadline)
@@ -247,11 +262,11 @@ extension Store {
         forgetCluster()
     }
 
-    /// Deletes this node's server of its own store. If the node has lost servers of earlier stores with the same name, it
-    /// deletes only these at the first request.
+    /// Deletes this node's member of its own store. This can take two requests: if the node has members of earlier
+    /// stores with the same name in the `lost` state, the first request deletes only those members.
     private func delete(_ own: Located, _ deadline: NIODeadline) async throws {
-        // A candidate disk refuses the request if it has no such server. If the store still exists, the second request
-        // throws the refusal.
+        // A node whose data directory is still a candidate returns `refused` if it has no such member. Ignoring the
+        // error is safe: if the store still exists, the second request throws the same error.
         do { try await client.deleteServer(server, timeout: client.timeLeft(until: deadline)) } catch let error
             as FlotillaError
             where error.code == .refused
@@ -275,14 +290,14 @@ extension Store {
         return true
     }
 
-    /// Nothing that the client knows about the old store is true for the next one of that name.
+    /// Clears the client's cached state for the old store, which is invalid for the next store with the same name.
     private func forgetCluster() {
         client.eventLoop.execute { [core = client.core, id] in core.value.forget(cluster: id) }
     }
 
     // MARK: Members
 
-    /// Removes a member, with retries. Does nothing if it is not a member.
+    /// Removes a member, with retries. Does nothing if the store has no such member.
     private func remove(_ member: ServerID, _ deadline: NIODeadline) async throws {
         try await retryChange(until: deadline) {
             do { try await cluster.removeMember(member, timeout: $0) } catch let error as FlotillaError
@@ -298,7 +313,7 @@ extension Store {
             do { member = try await cluster.addMember(on: node, timeout: $0).member } catch let error as FlotillaError
                 where error.code == .alreadyMember
             {
-                // An earlier attempt has added it, but its answer was lost.
+                // An earlier attempt added the member, but the response was lost.
                 let list = try await cluster.members(timeout: $0)
                 member = list.configuration.members.first { $0.id.node == node }?.uid
             }
@@ -309,7 +324,7 @@ extension Store {
         return member
     }
 
-    /// Repeats a change of members while another one is pending, or the outcome is unknown.
+    /// Retries a membership change while another change is pending, the failure is temporary or the outcome is unknown.
     private func retryChange(until deadline: NIODeadline, _ change: (Duration) async throws -> Void) async throws {
         var mayHaveHappened = false
         do {

@@ -10,25 +10,27 @@ import NIOCore
     import Darwin
 #endif
 
-/// A cluster that starts with a single node and grows as other nodes join it. No list of members has to be written.
+/// A cluster that starts on a single node and grows as other nodes join, without a predefined member list.
 ///
-/// A `Store` value gives access to the store through one of its nodes. Its client looks for the store only there and at the
-/// members, since a store that the node is about to join has the same name. It finds other clusters on all nodes.
+/// A `Store` value accesses the store through one node. Its client looks for the store only on that node and on the
+/// nodes of the store's members, because a store that the node is about to join has the same name. The client looks for
+/// other clusters on all nodes.
 @_documentation(visibility: internal)
 public struct Store: Sendable {
-    /// The client that it uses, also for commands and queries to the store's cluster.
+    /// The client that is connected to the node. Use this client to send commands and queries to the store's cluster.
     public let client: FlotillaClient
     /// The node through which the store is accessed.
     public let node: Hello.Node
     /// The name of the store and of its cluster.
     public let id: ClusterName
 
-    /// The node's server of the store.
+    /// The name of the store's member on this node.
     public var server: ServerID { ServerID(cluster: id, node: node.name) }
 
-    /// The default name of a store: `FLOTILLA_STORE_ID` from the environment, or `store`.
+    /// Returns the default store name, which is the environment variable `FLOTILLA_STORE_ID`, or `store` if the
+    /// variable is unset or empty.
     ///
-    /// - Throws: `FlotillaError` with `invalidArgument` if the environment variable is not a valid name.
+    /// - Throws: `FlotillaError` with the code `invalidArgument` if the variable is not a valid cluster name.
     public static func defaultID() throws(FlotillaError) -> ClusterName {
         let text = getenv("FLOTILLA_STORE_ID").map { String(cString: $0) } ?? ""
         do throws(NameError) { return try ClusterName(text.isEmpty ? "store" : text) } catch {
@@ -36,12 +38,13 @@ public struct Store: Sendable {
         }
     }
 
-    /// Connects to a running node. The store does not have to exist there yet.
+    /// Connects to a running node, on which the store does not have to exist yet.
     ///
     /// - Parameters:
-    ///   - id: the name of the store; `nil` for `defaultID()`.
-    ///   - configuration: of the client. Its timeout applies to all calls that don't give their own.
-    /// - Throws: as `FlotillaClient.connect`, and as `defaultID()`.
+    ///   - address: The address of the node.
+    ///   - id: The name of the store, or `nil` to use `defaultID()`.
+    ///   - configuration: The client's settings. Its timeout applies to every call that does not specify a timeout.
+    /// - Throws: The same errors as `FlotillaClient.connect` and `defaultID()`.
     public static func connect(
         to address: NodeAddress, id: ClusterName? = nil, configuration: ClientConfiguration = ClientConfiguration()
     ) async throws(FlotillaError) -> Store {
@@ -75,16 +78,18 @@ public struct Store: Sendable {
 
     // MARK: Starting and stopping
 
-    /// Starts the store on the node, and returns once it has a leader. An existing store keeps its data. Otherwise a
-    /// new one starts, with this node as its only member. Does nothing if the store is running.
+    /// Starts the store on the node, and waits until the store has a leader.
+    ///
+    /// An existing store keeps its data. If the node has no store, the call creates a store with this node as its only
+    /// member. If the store is already running, the call only waits for a leader.
     ///
     /// - Parameters:
-    ///   - machine: the name of a new store's state machine, as registered at the node.
-    ///   - settings: the encoded configuration of a new store's state machine.
-    ///   - timeout: the limit for the whole call; `nil` for `ClientConfiguration.timeout`.
-    /// - Returns: the leader.
-    /// - Throws: `FlotillaError` with `noLeader` if the store is running, but has no leader in time; otherwise as
-    ///   `FlotillaClient.startServer` and `startCluster`.
+    ///   - machine: The registered name of the state machine for a new store. The default is the key-value store, `kv`.
+    ///   - settings: The encoded configuration of the state machine for a new store.
+    ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
+    /// - Returns: The name of the leader.
+    /// - Throws: `FlotillaError` with the code `noLeader` if the store is running but does not elect a leader in time.
+    ///   Also the errors of `FlotillaClient.startServer` and `FlotillaClient.startCluster`.
     @discardableResult
     public func start(
         machine: String = "kv", settings: ByteBuffer = ByteBuffer(), timeout: Duration? = nil
@@ -93,7 +98,7 @@ public struct Store: Sendable {
         do {
             try await client.startServer(server, timeout: timeout)
         } catch let error as FlotillaError where error.code == .alreadyStarted {
-            // The node may have ended in the middle of an earlier start, which goes on only for a request.
+            // The node may have exited during an earlier start. An interrupted start resumes only on request.
             let found = try await client.inspect(id, at: node.address, deadline)?.servers.first
             if let found, !found.isEstablished, found.configuration.members.count == 1 {
                 try await begin(machine: machine, settings: settings, resuming: found.cluster, deadline)
@@ -111,33 +116,35 @@ public struct Store: Sendable {
             _ = try await client.startCluster(
                 id, machine: machine, settings: settings, on: [node.name], resuming: cluster, .private, deadline)
         } catch let error as FlotillaError where error.code == .clusterExists {
-            // Another caller has started it in the meantime.
+            // Another caller has started the store in the meantime.
         }
     }
 
-    /// Stops the store on this node, if it is running. The node keeps its data, and the other members go on.
+    /// Stops the store's member on this node, if the member is running.
+    ///
+    /// The node keeps its data, and the other members continue to run.
     public func stop(timeout: Duration? = nil) async throws {
         do { try await client.stopServer(server, timeout: timeout) } catch let error as FlotillaError
             where error.code == .unknownServer
         {}
     }
 
-    /// Whether the store is running on the node.
+    /// Returns whether the store is running on the node.
     public func isRunning(timeout: Duration? = nil) async throws -> Bool {
         try await running(timeout: timeout).contains(id)
     }
 
-    /// All stores that are running on the node.
+    /// Returns the names of all clusters, including stores, that have a running member on the node.
     public func running(timeout: Duration? = nil) async throws -> [ClusterName] {
         try await client.clusters(at: node.address, client.deadline(timeout)).map(\.name)
     }
 
-    // MARK: Who belongs to it
+    // MARK: Membership
 
-    /// Waits until the store has a leader that the node or another member knows.
+    /// Waits until this node or another member knows the store's leader, and returns the leader's name.
     ///
-    /// - Throws: `FlotillaError` with `noLeader` if there was none in time, or with `unknownCluster` if the store is
-    ///   not running.
+    /// - Throws: `FlotillaError` with the code `noLeader` if no leader is known in time, or `unknownCluster` if the
+    ///   store is not running.
     @discardableResult
     public func waitForLeader(timeout: Duration? = nil) async throws -> ServerID {
         guard let leader = try await cluster.leader(waiting: true, timeout: timeout) else {
@@ -146,24 +153,30 @@ public struct Store: Sendable {
         return leader
     }
 
-    /// Asks the leader for the members, in order of their names.
+    /// Returns the store's members as reported by the leader, sorted by name.
     public func members(timeout: Duration? = nil) async throws -> [ServerID] {
         try await cluster.members(timeout: timeout).configuration.members.map(\.id).sorted()
     }
 
-    /// Asks the leader for the nodes that have a member, in order of their names.
+    /// Returns the nodes that host the store's members as reported by the leader, sorted by name.
     public func nodes(timeout: Duration? = nil) async throws -> [NodeName] {
         try await members(timeout: timeout).map(\.node)
     }
 
-    /// The members as this node knows them, in order of their names. Works without a leader, but may be out of date.
+    /// Returns the store's members according to this node, sorted by name.
     ///
-    /// - Throws: `FlotillaError` with `unknownCluster` if the store is not running on the node.
+    /// The call works without a leader, but the result may be out of date.
+    ///
+    /// - Throws: `FlotillaError` with the code `unknownCluster` if the store is not running on the node.
     public func locallyKnownMembers(timeout: Duration? = nil) async throws -> [ServerID] {
         try await locate(client.deadline(timeout)).configuration.members.map(\.id).sorted()
     }
 
-    /// The nodes that have a member, as this node knows them. Otherwise as `locallyKnownMembers`.
+    /// Returns the nodes that host the store's members according to this node, sorted by name.
+    ///
+    /// The call works without a leader, but the result may be out of date.
+    ///
+    /// - Throws: `FlotillaError` with the code `unknownCluster` if the store is not running on the node.
     public func locallyKnownNodes(timeout: Duration? = nil) async throws -> [NodeName] {
         try await locallyKnownMembers(timeout: timeout).map(\.node)
     }

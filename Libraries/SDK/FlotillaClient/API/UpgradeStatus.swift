@@ -1,15 +1,27 @@
 import FlotillaWire
 
-/// How far the upgrade of a fleet is, put together from the answers of its nodes.
+/// The progress of a fleet's rolling upgrade, as reported by the nodes.
+///
+/// Call `FlotillaClient.upgradeStatus(timeout:)` to get the current status:
+///
+/// ```swift
+/// let status = try await client.upgradeStatus()
+/// if status.isWhole, status.outdated.isEmpty {
+///     try await client.finishUpgrade()
+/// }
+/// ```
 public struct UpgradeStatus: Sendable {
-    /// A node that has answered.
+    /// A node that responded, and the versions that the node supports.
     public struct Node: Sendable {
+        /// The name of the node.
         public var name: NodeName
-        /// The address at which it was reached.
+        /// The address at which the client reached the node.
         public var address: NodeAddress
-        /// The versions that it can run; `nil` from a node of the first release.
+        /// The node's release and state machine versions, or `nil` if the node runs release 0.1, which does not report
+        /// them.
         public var versions: NodeVersions?
 
+        /// Creates a value from a node's name, address and reported versions.
         public init(name: NodeName, address: NodeAddress, versions: NodeVersions?) {
             self.name = name
             self.address = address
@@ -17,40 +29,47 @@ public struct UpgradeStatus: Sendable {
         }
     }
 
-    /// A state machine that is registered at some node.
+    /// The upgrade status of a state machine that is registered on at least one node.
     public struct Machine: Sendable {
-        /// Its name, as registered at the nodes.
+        /// The name under which the state machine is registered.
         public var name: String
-        /// The highest version that all nodes can run, of those that have answered and have the state machine.
+        /// The highest version that is supported by every responding node that has the state machine.
         public var highest: MachineVersion
-        /// The highest version that is approved on all of these nodes.
+        /// The highest version that is approved on every responding node that has the state machine.
         public var approved: MachineVersion
-        /// The clusters that run an older version than `highest`, in order of their names.
+        /// The clusters that run a version below ``highest``, sorted by name.
         public var clustersBelow: [ClusterName]
     }
 
-    /// A node that runs older code than others.
+    /// A node that runs an older release or an older state machine than other nodes.
     public struct Outdated: Sendable, CustomStringConvertible {
+        /// The name of the node.
         public var name: NodeName
-        /// In what way its code is older.
+        /// A human-readable description of what is outdated.
         public var reason: String
 
         /// The reason, with the name of the node.
         public var description: String { "node \(name) \(reason)" }
     }
 
-    /// The nodes that have answered, in order of their names.
+    /// The nodes that responded, sorted by name.
     public var nodes: [Node]
-    /// The nodes that have not.
+    /// The nodes that did not respond.
     public var silent: [SilentNode]
-    /// The state machines, in order of their names.
+    /// The status of each state machine, sorted by name.
     public var machines: [Machine]
-    /// The nodes that run older code than others, in order of their names.
+    /// The nodes that run older code than other nodes, sorted by name.
     public var outdated: [Outdated]
 
-    /// Whether every node has answered and has said which versions it can run.
+    /// Whether every node responded and reported the versions that it supports.
     public var isWhole: Bool { silent.isEmpty && nodes.allSatisfy { $0.versions != nil } }
 
+    /// Computes the status from the nodes' responses.
+    ///
+    /// - Parameters:
+    ///   - nodes: The nodes that responded.
+    ///   - clusters: The fleet's clusters, with their current state machine versions.
+    ///   - silent: The nodes that did not respond.
     public init(nodes: [Node], clusters: [ClusterPage.Cluster] = [], silent: [SilentNode] = []) {
         self.nodes = nodes.sorted { $0.name < $1.name }
         self.silent = silent
@@ -69,7 +88,7 @@ public struct UpgradeStatus: Sendable {
         }
     }
 
-    /// In what way the code of a node is older than that of others; `nil` if it is not.
+    /// Describes how a node's code is older than the code of other nodes, or returns `nil` if the node is up to date.
     private static func lag(
         of versions: NodeVersions?, behind release: Release?, _ machines: [String: [NodeVersions.Machine]]
     ) -> String? {
