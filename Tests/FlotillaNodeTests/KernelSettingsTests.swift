@@ -93,5 +93,9 @@ import Testing
         (log.diskBytes, log.fileBytes, log.preparedFiles) = (UInt64(mebibytes) << 20, 64 << 20, 2)
         let kernel = configuration.kernelConfiguration(for: log)
         #expect([kernel.logFilesBehind, kernel.extraLogFiles, log.maxPreparedFiles] == files)
+
+        var explicit = configuration
+        explicit.kernel.logFilesBehind = 6
+        #expect(explicit.kernelConfiguration(for: log).logFilesBehind == 6)
     }
 }

@@ -123,9 +123,10 @@ public struct KernelConfiguration: Sendable {
     /// file.
     ///
     /// Retaining files avoids small flushes for members that write little. By default, the node retains 4 files, and up
-    /// to 8 more if many members are writing. Setting this property disables the additional files. The node lowers the
-    /// number if the write-ahead log's size limit requires it.
-    public var logFilesBehind = 4 { didSet { extraLogFiles = 0 } }
+    /// to 8 more if many members are writing. On a small disk, the default is lower. A value that you set is used
+    /// unchanged.
+    public var logFilesBehind = 4 { didSet { (extraLogFiles, isLogFilesBehindSet) = (0, true) } }
+    package private(set) var isLogFilesBehindSet = false
     /// The maximum number of files to retain in addition to `logFilesBehind`. One file is added for every
     /// `serversPerExtraLogFile` members that write to the write-ahead log. Setting `logFilesBehind` resets this limit
     /// to 0.

@@ -35,10 +35,12 @@ extension NodeConfiguration {
         kernel.raft.appendBytes = min(kernel.raft.appendBytes, Limits.frameBytes - 4_096)
         kernel.dataDirectory = dataDirectory
         kernel.logFileBytes = walFileBytes
-        let filesBehind = min(kernel.logFilesBehind, log.maxOptionalFiles)
-        let extraFiles = min(kernel.extraLogFiles, log.maxOptionalFiles - filesBehind)
-        kernel.logFilesBehind = filesBehind
-        kernel.extraLogFiles = extraFiles
+        if !kernel.isLogFilesBehindSet {
+            let filesBehind = min(kernel.logFilesBehind, log.maxOptionalFiles)
+            let extraFiles = min(kernel.extraLogFiles, log.maxOptionalFiles - filesBehind)
+            kernel.logFilesBehind = filesBehind
+            kernel.extraLogFiles = extraFiles
+        }
         kernel.segmentMaxBytes = segmentMaxBytes
         kernel.segmentMaxEntries = segmentMaxEntries
         // No fleet knows a port that the system has just chosen.
