@@ -77,8 +77,9 @@ extension ClusterClient {
     /// - Parameters:
     ///   - node: The node that hosts the member, or `nil` for the leader.
     ///   - timeout: The time limit for the whole call, or `nil` to use ``ClientConfiguration/timeout``.
-    /// - Throws: `FlotillaError` with the code `unsupported` if the state machine does not support snapshots, `halted`
-    ///   if the state machine has failed, or `unknownMember` if the cluster has no member on `node`.
+    /// - Throws: `FlotillaError` with the code `unsupported` if the state machine does not support snapshots or cannot
+    ///   encode its current state, `halted` if the state machine has failed, or `unknownMember` if the cluster has no
+    ///   member on `node`.
     public func takeSnapshot(on node: NodeName? = nil, timeout: Duration? = nil) async throws {
         let deadline = client.deadline(timeout)
         let response: ClientResponse

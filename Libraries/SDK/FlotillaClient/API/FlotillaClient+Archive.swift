@@ -82,8 +82,8 @@ extension FlotillaClient {
     ///
     /// The call does nothing if the member has applied no entries since its last snapshot.
     ///
-    /// - Throws: `FlotillaError` with the code `unsupported` if the state machine does not support snapshots. After a
-    ///   `timeout`, the snapshot may still complete.
+    /// - Throws: `FlotillaError` with the code `unsupported` if the state machine does not support snapshots or cannot
+    ///   encode its current state. After a `timeout`, the snapshot may still complete.
     @_documentation(visibility: internal)
     public func takeSnapshot(of server: ServerPlace, timeout: Duration? = nil) async throws {
         let deadline = deadline(timeout)
