@@ -37,7 +37,7 @@ struct FieldsEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
     @inline(__always)
     mutating func encode<Value: Encodable>(_ value: Value, forKey key: Key) throws {
         let start = begin(key)
-        try writer.append(value, depth: depth)
+        do { try writer.append(value, depth: depth) } catch { throw writer.addingPlace(to: error, key: key, in: place) }
         writer.close(from: start, in: place)
     }
 
@@ -84,7 +84,7 @@ struct ListEncoder: UnkeyedEncodingContainer {
 
     mutating func encode<Value: Encodable>(_ value: Value) throws {
         let start = writer.bytes.count
-        try writer.append(value, depth: depth)
+        do { try writer.append(value, depth: depth) } catch { throw writer.addingPlace(to: error, key: nil, in: place) }
         writer.close(from: start, in: place)
     }
 

@@ -6,13 +6,13 @@ extension ValueSource {
     private static let unknownNamedMax = 3
     private static let unreadPartsMax = 64
     /// How many bytes of a name an error shows. The key of a dictionary is a name too, and may have any length.
-    private static let nameBytesMax = 48
+    static let nameBytesMax = 48
 
     /// The error for a value that its type has refused.
     ///
     /// - Parameter adviceIfMissing: what to do if a field is missing.
     @inline(never)
-    func explain(_ error: any Error, reading type: any Any.Type, adviceIfMissing: String?) -> WireError {
+    func explain(_ error: any Error, reading type: any Any.Type, adviceIfMissing: String? = nil) -> WireError {
         if let error = error as? WireError { return error }
         guard let error = error as? DecodingError, let context = error.context,
             let place = context.underlyingError as? ErrorPlace

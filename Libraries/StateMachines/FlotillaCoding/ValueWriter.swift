@@ -81,7 +81,7 @@ final class ValueWriter: @unchecked Sendable {
     private func appendComposite<Value: Encodable>(_ value: Value, depth: Int) throws {
         // Numbers of 128 bits have no part but themselves.
         guard Value.self != Int128.self, Value.self != UInt128.self else {
-            throw UnwritableValue(reason: "\(Value.self) can't be written: a number has 64 bits at most")
+            throw UnwritableValue(reason: "\(Value.self) is not supported: a number has 64 bits at most")
         }
         guard depth <= Self.depthMax else { throw UnwritableValue(reason: "\(Value.self) \(Self.tooDeep)") }
         let (start, place, firstElement) = (bytes.count, containers.count, elements.count)
@@ -126,12 +126,6 @@ final class ValueWriter: @unchecked Sendable {
         bytes.append(.bytes, UInt64(data.count))
         bytes.append(sequence: data)
     }
-}
-
-/// Why a value has no bytes.
-struct UnwritableValue: Error, CustomStringConvertible {
-    var reason: String
-    var description: String { reason }
 }
 
 /// A value as what it is: whoever calls has compared the types.
