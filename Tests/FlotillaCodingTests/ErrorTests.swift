@@ -76,6 +76,22 @@ import Testing
         let error = #expect(throws: WireError.self) { try shop.restore(old) }
         #expect(
             error?.message == "Shop can't be read at items.pear: the field 'cancelled' of Stock is missing. "
-                + "Make the field optional, or go back to the earlier code")
+                + "Only top-level fields get default values. "
+                + "Make the field optional, or run the code that wrote the snapshot")
+    }
+
+    private struct Invoice: FlotillaCodable {
+        enum CodingKeys: CodingKey { case kind }
+        let kind = "invoice"
+    }
+
+    @Test func `a command with a constant is refused with a remedy that old members accept`() throws {
+        struct Corrected: FlotillaCodable { var kind: String { "invoice" } }
+        #expect(
+            message(reading: Invoice(), as: Invoice.self) == "Invoice encodes the field 'kind' but never decodes it. "
+                + "Make a `let` with a value a computed property, or omit it from CodingKeys")
+        #expect(try readStrictly(Invoice.self, from: bytes(of: Corrected())).kind == Corrected().kind)
+        #expect(
+            message(reading: ["kind": "", "note": ""], as: Invoice.self) == "Invoice does not know the field 'note'")
     }
 }

@@ -28,13 +28,12 @@ import Testing
         func answer(_ query: Nothing, at context: QueryContext) -> Int { balance }
     }
 
-    /// The new field is not optional.
-    private struct CountingTill: CodableMachine {
-        var balance = 0
-        var cancelled = 0
+    /// The field `balance` has another name.
+    private struct RenamedTill: CodableMachine {
+        var total = 0
         init(configuration: MachineConfiguration) {}
         mutating func apply(_ command: Till.Command, at context: ApplyContext, effects: inout Effects) {}
-        func answer(_ query: Nothing, at context: QueryContext) -> Int { balance }
+        func answer(_ query: Nothing, at context: QueryContext) -> Int { total }
     }
 
     /// It takes a fee, without a version.
@@ -94,17 +93,17 @@ import Testing
         #expect(try next.query(Nothing()) == 1_001)
     }
 
-    @Test func `a new field of the state halts the member, and the error says to make it optional`() throws {
+    @Test func `a renamed field of the state halts the member, and the error says to keep its coding key`() throws {
         let cluster = try paid()
         try cluster.takeSnapshot()
-        let error = try #require(throws: FlotillaError.self) { try cluster.upgrade(to: CountingTill.self) }
+        let error = try #require(throws: FlotillaError.self) { try cluster.upgrade(to: RenamedTill.self) }
         #expect(error.code == .halted)
-        #expect(["'cancelled'", "optional"].allSatisfy { error.message.contains($0) }, "\(error)")
+        #expect(["'balance'", "'total'", "CodingKeys"].allSatisfy { error.message.contains($0) }, "\(error)")
         #expect(error.message.ranges(of: ".snap").count == 1 && !error.message.contains("files can't be read"))
     }
 
-    @Test func `a missing field is found even if the test has taken no snapshot`() throws {
-        expectError(naming: "halted", "'cancelled'") { _ = try paid().upgrade(to: CountingTill.self) }
+    @Test func `a renamed field is found even if the test has taken no snapshot`() throws {
+        expectError(naming: "halted", "'total'") { _ = try paid().upgrade(to: RenamedTill.self) }
     }
 
     @Test func `a command that does something else without a version is named`() throws {

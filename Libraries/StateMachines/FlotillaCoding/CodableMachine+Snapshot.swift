@@ -4,11 +4,15 @@ import NIOCore
 
 /// The whole state as one value, cut into pieces.
 extension CodableMachine {
+    /// Returns a snapshot that encodes a copy of the whole state when its first piece is requested.
+    ///
+    /// The snapshot fails if the state cannot be encoded and decoded again, for example because the state is nested more
+    /// than 64 levels deep.
     public func snapshot() -> StateSnapshot? {
         StateSnapshot(from: SnapshotProgress.state(self)) { progress throws in
             if case .state(let state) = progress {
                 let bytes = try CodedValue.write(state) { [UInt8]($0) }
-                // The log is cut behind a snapshot: one that can't be read would cost everything.
+                // The log is truncated after a snapshot, so an undecodable snapshot would lose the state.
                 _ = try CodedValue.read(Self.self, from: bytes)
                 progress = .bytes(bytes, written: 0)
             }
@@ -19,20 +23,28 @@ extension CodableMachine {
         }
     }
 
+    /// Replaces the state with a snapshot that consists of a single piece, as `restore(whole:)` does.
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) { try restore(whole: [piece]) }
 
+    /// Replaces the state with the state in a snapshot.
+    ///
+    /// Call this method on a state machine that `init(configuration:)` has just created. A non-optional top-level field
+    /// that the snapshot lacks keeps its initial value. An optional field that the snapshot lacks becomes `nil`.
+    ///
+    /// - Parameter pieces: All pieces of the snapshot, in order.
+    /// - Throws: `WireError` if the snapshot cannot be decoded. This includes a snapshot that lacks a non-optional nested
+    ///   field, and a snapshot that both lacks a non-optional field and has an unknown field, which indicates a rename.
     public mutating func restore(whole pieces: consuming [ByteBuffer]) throws(WireError) {
         var pieces = pieces
         var bytes: [UInt8] = []
         bytes.reserveCapacity(pieces.reduce(0) { $0 + $1.readableBytes })
         for index in pieces.indices {
             bytes.append(contentsOf: pieces[index].readableBytesView)
-            // Neither is there twice.
+            // Free each piece immediately, so that the snapshot is not in memory twice.
             pieces[index] = ByteBuffer()
         }
-        self = try CodedValue.read(
-            Self.self, from: bytes, .reported,
-            adviceIfMissing: "Make the field optional, or go back to the earlier code")
+        var decoder = StateDecoder(consume bytes, initial: self)
+        self = try decoder.decode()
     }
 }
 

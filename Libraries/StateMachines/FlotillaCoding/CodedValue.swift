@@ -41,23 +41,24 @@ enum CodedValue {
         return value
     }
 
-    /// Reads the value that is all there is in some bytes.
-    ///
-    /// - Parameter adviceIfMissing: what the error tells people to do if a field is missing.
-    static func read<Value: Codable>(
-        _ type: Value.Type, from bytes: [UInt8], _ unknown: WireReader.UnknownFields = .skipped,
-        adviceIfMissing: String? = nil
-    ) throws(WireError) -> Value {
-        var length = 0
-        let value = try bytes.withUnsafeBytes { bytes in
-            Result { () throws(WireError) in
-                try read(type, from: bytes, strictly: false, unknown, adviceIfMissing: adviceIfMissing, length: &length)
-            }
-        }.get()
-        guard length == bytes.count else {
-            throw WireError(.malformed, "\(bytes.count - length) bytes behind the value")
+    /// Decodes a value that fills all of `bytes`, and skips unknown fields.
+    static func read<Value: Codable>(_ type: Value.Type, from bytes: [UInt8]) throws -> Value {
+        try withSource(of: bytes, for: type, countsUnread: false) { source in
+            do { return try source.value(type, at: 0) } catch { throw source.explain(error, reading: type) }
         }
-        return value
+    }
+
+    /// Checks that `bytes` contain exactly one encoded value, and calls `body` with a source for that value.
+    static func withSource<Outcome>(
+        of bytes: [UInt8], for type: any Any.Type, countsUnread: Bool = true, _ body: (ValueSource) throws -> Outcome
+    ) throws -> Outcome {
+        try bytes.withUnsafeBytes { bytes in
+            let source = try open(bytes, for: type, countsUnread: countsUnread)
+            defer { source.close() }
+            let excess = bytes.count - mark.count - source.bytes.count
+            guard excess == 0 else { throw WireError(.malformed, "\(excess) bytes behind the value") }
+            return try body(source)
+        }
     }
 
     /// Reads the value at the beginning of some bytes.
@@ -66,7 +67,7 @@ enum CodedValue {
     ///   the pair is looked up each time.
     private static func read<Value: Codable>(
         _ type: Value.Type, from bytes: UnsafeRawBufferPointer, strictly: Bool, _ unknown: WireReader.UnknownFields,
-        takesNullForAbsent: Bool = false, adviceIfMissing: String? = nil, length: inout Int
+        takesNullForAbsent: Bool, length: inout Int
     ) throws(WireError) -> Value {
         let source = try open(
             bytes, for: type, countsUnread: strictly || unknown != .skipped, takesNullForAbsent: takesNullForAbsent)
@@ -75,10 +76,10 @@ enum CodedValue {
         do {
             let value = try source.value(type, at: 0)
             guard source.unread > 0 else { return value }
-            if strictly { throw ValueSource.explain(source.unreadParts(), of: type) }
+            if strictly { throw refusal(ofCommand: value, in: source) }
             try handleUnread(in: source, of: value, unknown)
             return value
-        } catch { throw source.explain(error, reading: type, adviceIfMissing: adviceIfMissing) }
+        } catch { throw source.explain(error, reading: type) }
     }
 
     @inline(__always)
@@ -105,17 +106,40 @@ enum CodedValue {
         )
     }
 
+    /// Returns the error for a command with parts that its type has not decoded.
+    ///
+    /// Unlike a query, a command is refused even if those parts are only constants. Members that run release 0.4 would
+    /// halt at such a command, and a replay must still skip the unchecked entries that earlier releases skipped.
+    @inline(never)
+    private static func refusal<Value: Codable>(ofCommand value: Value, in source: ValueSource) -> WireError {
+        let unknown = unknownParts(in: source, of: value, except: [])
+        guard unknown.isEmpty, let constant = source.unreadParts().first else {
+            return ValueSource.explain(unknown, of: Value.self)
+        }
+        return WireError(
+            .malformed,
+            "\(Value.self) encodes \(constant.description) but never decodes it. "
+                + "Make a `let` with a value a computed property, or omit it from CodingKeys")
+    }
+
     /// Refuses or reports the parts that a type has not read.
     @inline(never)
-    private static func handleUnread<Value: Codable>(
+    static func handleUnread<Value: Codable>(
         in source: ValueSource, of value: Value, _ unknown: WireReader.UnknownFields
     ) throws {
         let lost = LostFields.current
-        let dropped = lost?.dropped ?? []
-        guard unknown == .refused || lost != nil, !source.unreadParts(except: dropped).isEmpty else { return }
-        let parts = source.unreadParts(except: dropped.union(namesOnlyWritten(by: value)))
+        guard unknown == .refused || lost != nil else { return }
+        let parts = unknownParts(in: source, of: value, except: lost?.dropped ?? [])
         if unknown == .refused, !parts.isEmpty { throw ValueSource.explain(parts, of: Value.self) }
         for part in parts { lost?.add(part.name, description: part.description) }
+    }
+
+    /// Returns the parts of `source` that the type of `value` neither decodes nor encodes.
+    static func unknownParts(
+        in source: ValueSource, of value: some Codable, except dropped: Set<String>
+    ) -> [ValueSource.UnreadPart] {
+        guard !source.unreadParts(except: dropped).isEmpty else { return [] }
+        return source.unreadParts(except: dropped.union(namesOnlyWritten(by: value)))
     }
 
     /// The fields that a type writes and never reads, such as constants. They are not unknown to it.

@@ -7,27 +7,33 @@ import NIOCore
 /// enum Command: FlotillaCodable { case hold(String, by: String), buy(String, by: String) }
 /// ```
 ///
-/// The bytes are deterministic CBOR (RFC 8949, section 4.2.1) with the tag for CBOR in front. They contain the names of cases and
-/// fields, and commands stay in logs. So never remove or rename anything of a command, and make fields optional that you add later.
+/// Values are encoded as deterministic CBOR (RFC 8949, section 4.2.1), which includes the names of cases and fields.
+/// Commands stay in the Raft log, so never remove or rename any part of a command, and make new fields of a command
+/// optional. A command must decode every field that it encodes: write a constant such as `let kind = "invoice"` as a
+/// computed property.
 ///
-/// Equal values give equal bytes, sets and dictionaries included. If your own `encode(to:)` writes another collection that has no
-/// order, it must sort it. A wrapper that is generic, or whose file does not import this module, must pass a set or a dictionary to
-/// `singleValueContainer()` and not call its `encode(to:)`. Numbers and strings keep their bits: 0.0 and -0.0 are equal but have different bytes, and so have two
-/// spellings of one character.
+/// Equal values have equal encodings, including sets and dictionaries, with these exceptions:
 ///
-/// A field of type `T??` keeps `.some(nil)`. Outside a field, as in a list or as a whole reply, `Codable` reads it as `nil`.
+/// - A handwritten `encode(to:)` must sort any other unordered collection.
+/// - A wrapper that is generic, or whose file does not import this module, must pass a set or a dictionary to
+///   `singleValueContainer()` instead of calling the collection's `encode(to:)`.
+/// - Numbers and strings are not normalised. The encodings of 0.0 and -0.0 differ, as do those of two Unicode
+///   representations of the same character.
 ///
-/// If `encode(to:)` throws, or the value is nested in more than 64 levels, it gets bytes that no reader accepts. The caller then
-/// gets the error `malformed`.
+/// A field of type `T??` preserves `.some(nil)`. In an array or as a whole reply, `.some(nil)` is decoded as `nil`.
+///
+/// A value can be nested at most 64 levels deep. Each struct, class or collection is one level, and each enum without raw
+/// values is two levels. If a value exceeds the limit or its `encode(to:)` throws, the request fails with `malformed`.
 public protocol FlotillaCodable: WireCodable, Codable {
-    /// Reads a value, and throws if it contains anything that the type does not have. Commands are read this way, because members
-    /// with older code would otherwise skip a field and reach another state.
+    /// Decodes a value, and throws if the encoding contains a field or an element that the type does not decode.
     ///
-    /// Implement this too if you implement `encode(into:)` and `init(from:)` yourself.
+    /// Commands are decoded with this initialiser, because a member that skipped an unknown field would diverge from the
+    /// members with newer code. Implement it if you implement `encode(into:)` and `init(from:)` yourself.
     init(strictlyFrom reader: inout WireReader) throws(WireError)
 }
 
 extension FlotillaCodable {
+    /// Appends the value's encoding to a buffer, or a marker that every decoder rejects if the value cannot be encoded.
     public func encode(into buffer: inout ByteBuffer) {
         let isWritten = try? CodedValue.write(self) { bytes -> Bool in
             // A buffer holds no more.
@@ -38,11 +44,12 @@ extension FlotillaCodable {
         if isWritten != true { buffer.writeBytes(CodedValue.mark + [ItemKind.undefined]) }
     }
 
-    /// Fields that the type does not have are skipped, except in a query.
+    /// Decodes a value and skips unknown fields, except in a query, where an unknown field is an error.
     public init(from reader: inout WireReader) throws(WireError) {
         self = try CodedValue.read(from: &reader, strictly: false)
     }
 
+    /// Decodes a value, and throws if the encoding contains a field or an element that the type does not decode.
     public init(strictlyFrom reader: inout WireReader) throws(WireError) {
         self = try CodedValue.read(from: &reader, strictly: true)
     }

@@ -17,7 +17,7 @@ extension ClusterName: FlotillaCodable {
     public func encode(to encoder: any Encoder) throws { try encoder.write(description) }
 }
 
-/// As `name@node`.
+/// Encoded as `name@node`.
 extension ServerID: FlotillaCodable {
     public init(from decoder: any Decoder) throws {
         self = try decoder.name { (text) throws(NameError) in try ServerID(text) }
@@ -38,7 +38,7 @@ extension LogIndex: FlotillaCodable {
     public func encode(to encoder: any Encoder) throws { try encoder.write(rawValue) }
 }
 
-/// By itself it has had a codec from the beginning, and keeps it.
+/// Uses `Codable` only inside another value. As a whole command or reply, the value is 8 bytes in little-endian order.
 extension SessionID: FlotillaCodable {
     public init(from decoder: any Decoder) throws {
         self.init(try decoder.singleValueContainer().decode(UInt64.self))
@@ -47,7 +47,7 @@ extension SessionID: FlotillaCodable {
     public func encode(to encoder: any Encoder) throws { try encoder.write(rawValue) }
 }
 
-/// As nanoseconds since 1970.
+/// Encoded as nanoseconds since 1970.
 extension LeaderTime: FlotillaCodable {
     public init(from decoder: any Decoder) throws {
         self.init(nanosecondsSince1970: try decoder.singleValueContainer().decode(UInt64.self))
@@ -56,8 +56,9 @@ extension LeaderTime: FlotillaCodable {
 }
 
 extension LeaderTime {
-    /// The time so much later, or earlier where the duration is negative; the first or the last that there is where that would be
-    /// beyond it.
+    /// Adds a duration, which can be negative, to a time.
+    ///
+    /// The result is clamped to the range of `LeaderTime`, so the addition never overflows.
     public static func + (time: LeaderTime, duration: Duration) -> LeaderTime {
         let (seconds, attoseconds) = duration.components
         let (whole, isBeyond) = seconds.magnitude.multipliedReportingOverflow(by: 1_000_000_000)

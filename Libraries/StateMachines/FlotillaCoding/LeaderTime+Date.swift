@@ -7,11 +7,13 @@ import FlotillaMachine
 #endif
 
 extension LeaderTime {
-    /// This time as a date, to about a microsecond. It is the same on every member, so use it in place of `Date()`.
+    /// The time as a date, with a precision of about a microsecond.
+    ///
+    /// In a state machine, use `context.time.date` instead of `Date()`, which differs between members.
     @_disfavoredOverload
     public var date: Date { Date(timeIntervalSince1970: Double(nanosecondsSince1970) / 1e9) }
 
-    /// The time of a date, or the nearest one that there is.
+    /// Creates a time from a date, clamped to the range of `LeaderTime`.
     @_disfavoredOverload
     public init(_ date: Date) {
         let nanoseconds = (date.timeIntervalSince1970 * 1e9).rounded()

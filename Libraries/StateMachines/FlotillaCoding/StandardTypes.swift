@@ -12,7 +12,7 @@ extension String: FlotillaCodable {}
 extension UInt8: FlotillaCodable {}
 extension UInt64: FlotillaCodable {}
 
-/// By itself it has had a codec from the beginning, and keeps it.
+/// Uses `Codable` only inside another value. As a whole command or reply, the value is 8 bytes in little-endian order.
 extension Int64: FlotillaCodable {
     public init(strictlyFrom reader: inout WireReader) throws(WireError) { try self.init(from: &reader) }
 }
