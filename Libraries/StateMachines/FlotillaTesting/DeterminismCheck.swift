@@ -80,11 +80,23 @@ final class DeterminismCheck: @unchecked Sendable {
         return state
     }
 
+    /// Whether any member has applied an entry with this code.
+    func hasRun(_ code: MachineCode) -> Bool { outcomes[code.id] != nil }
+
+    /// Returns the recorded states of this code at its highest version, in log order, up to the state before the last entry.
+    func earlierStates(of code: MachineCode) -> [StoredState] {
+        log.indices.filter { log[$0].version == code.versions.upperBound }
+            .compactMap { outcomes[code.id]?[LogIndex(UInt64($0))]?.state }
+    }
+
     /// Has new code replay the whole log, as a member without a snapshot does. It must do what the old code did.
-    func checkReplay(by code: MachineCode, after old: MachineCode) throws(FlotillaError) {
+    ///
+    /// - Parameter isRollback: whether the cluster has run `code` before. States are then compared only at the active
+    ///   version, because `old` may have dropped a field that only earlier versions use.
+    func checkReplay(by code: MachineCode, after old: MachineCode, isRollback: Bool) throws(FlotillaError) {
         // If members differ already, the replay tells the cause better.
         let earlier = mistake.take()
-        look { try replay(by: code, after: old) }
+        look { try replay(by: code, after: old, comparingStatesFrom: isRollback ? old.versions.upperBound : 0) }
         mistake = mistake ?? earlier
         try throwIfMistaken()
     }
@@ -166,7 +178,8 @@ final class DeterminismCheck: @unchecked Sendable {
                 + (lost.map { "The snapshot had changed the state: \($0)" } ?? Self.causes))
     }
 
-    private func replay(by code: MachineCode, after old: MachineCode) throws {
+    private func replay(by code: MachineCode, after old: MachineCode, comparingStatesFrom first: MachineVersion) throws
+    {
         var running: HostedMachine? = try code.make()
         for (position, (entry, before, sessions)) in log.enumerated() {
             // Code may give up old versions and commands, once snapshots have replaced them. It then goes on from a later state.
@@ -190,13 +203,15 @@ final class DeterminismCheck: @unchecked Sendable {
             if outcomes[code.id]?[last.index]?.state == nil { outcomes[code.id, default: [:]][last.index] = own }
             let seen = Outcome(reply: old.reply(reply)?.bytes)
             guard
-                let found = try difference(Outcome(state: converted), own, of: machine, code)
+                let found = try difference(Outcome(state: version >= first ? converted : nil), own, of: machine, code)
                     ?? difference(earlier, seen, of: machine, old)
             else { continue }
             let advice =
                 last.index == 1
-                ? "Keep the first state as it was: a new field must start as nil"
-                : "Add a version, and keep the old behaviour while `context.machineVersion` is below it"
+                ? "Keep the initial values of existing fields. A new optional field must start as nil, and any other new "
+                    + "field must start with the same value on every member"
+                : "Add a version, and keep the old behaviour while `context.machineVersion` is below it. "
+                    + "Until then, a new field must keep its initial value"
             throw Mistake(
                 text:
                     "\(code.name) changes what the log means. After \(code.describe(entry, at: version)), the old and the "

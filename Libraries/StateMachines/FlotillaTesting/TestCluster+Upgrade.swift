@@ -14,10 +14,11 @@ import FlotillaWire
 /// #expect(try old.upgrade(to: Bank.self).query(.balance) == 7)
 /// ```
 extension TestCluster {
-    /// Has members write a snapshot of all that is committed. They restore it at their next start, and replay only the
-    /// commands that follow.
+    /// Takes a snapshot that includes all committed commands.
     ///
-    /// - Parameter member: `nil` for all that run.
+    /// At its next start, a member loads the snapshot and replays only later commands.
+    ///
+    /// - Parameter member: The member that takes the snapshot, or `nil` for all running members.
     /// - Throws: `FlotillaError` with `unsupported` if the state machine has no snapshots.
     public func takeSnapshot(on member: Int? = nil) throws(FlotillaError) {
         for member in member.map({ [$0] }) ?? stage.world.servers(of: 0).map({ $0.host + 1 }) {
@@ -28,12 +29,41 @@ extension TestCluster {
         try stage.determinism.throwIfMistaken()
     }
 
-    /// Restarts each member in turn with other code, and waits until the cluster runs the highest version of that.
+    /// Performs a rolling upgrade to new code, and waits until the highest version of that code is active.
     ///
-    /// - Returns: the same cluster, for the commands and queries of the new code.
-    /// - Throws: `FlotillaError` with `halted` and the member's own error if the new code can't read the log or the snapshot.
-    ///   With `malformed` if it would lose a field of the state, and with `internalError` if it replays the log to another state.
+    /// The method checks that the new code loads the old state, and that replaying the log gives the same states and
+    /// replies as before. Unless the new code adds a version, the method also checks a rollback, in which the old code
+    /// loads snapshots of the new code. These checks require `comparesMembers`, and cover only the commands that the test
+    /// has already sent.
+    ///
+    /// - Returns: The same cluster, with the command and query types of the new code.
+    /// - Throws: `FlotillaError` with `halted` if a log or a snapshot cannot be decoded, with `malformed` if the upgrade or
+    ///   a rollback would lose data, and with `internalError` if the replay gives a different state or reply.
     public func upgrade<Next: StateMachine>(to machine: Next.Type) throws(FlotillaError) -> TestCluster<Next> {
+        try performUpgrade(to: machine, rollbackCheck: .unlessVersionIsAdded)
+    }
+
+    /// Performs a rolling upgrade as `upgrade(to:)` does, and lets you choose whether a rollback is checked.
+    ///
+    /// - Parameters:
+    ///   - machine: The new code.
+    ///   - checksRollback: Pass `false` for a deliberate one-way change, to skip all checks in which the old code loads a
+    ///     new snapshot. Pass `true` if the new code adds a version, to check a rollback before that version is active.
+    /// - Returns: The same cluster, with the command and query types of the new code.
+    /// - Throws: The same errors as `upgrade(to:)`.
+    public func upgrade<Next: StateMachine>(
+        to machine: Next.Type, checksRollback: Bool
+    ) throws(FlotillaError) -> TestCluster<Next> {
+        try performUpgrade(to: machine, rollbackCheck: checksRollback ? .always : .never)
+    }
+
+    private enum RollbackCheck { case always, unlessVersionIsAdded, never }
+
+    private func performUpgrade<Next: StateMachine>(
+        to machine: Next.Type, rollbackCheck: RollbackCheck
+    ) throws(FlotillaError) -> TestCluster<Next> {
+        let code = MachineCode(machine, stage.configuration)
+        let isRollback = stage.determinism.hasRun(code)
         let old = stage.compareStates()
         try stage.determinism.throwIfMistaken()
         // The test may go back to the old code.
@@ -48,25 +78,26 @@ extension TestCluster {
             stage.world.servers(of: 0).allSatisfy { $0.server.machineVersion == Next.versions.upperBound }
         }
         if let old {
-            let code = MachineCode(machine, stage.configuration)
-            try checkRestore(of: old.state, by: code)
-            try stage.determinism.checkReplay(by: code, after: old.code)
+            // Real members can take a snapshot at any time, even if the test has taken none.
+            let exchange = SnapshotExchange(old: old.code, new: code)
+            try exchange.checkUpgrade(of: old.state, isRollback: isRollback)
+            try stage.determinism.checkReplay(by: code, after: old.code, isRollback: isRollback)
+            try checkOldCode(in: exchange, latest: old.state, rollbackCheck)
         }
         try stage.determinism.throwIfMistaken()
         return TestCluster<Next>(stage)
     }
 
-    /// Real members may have taken a snapshot at any time, even if the test has not.
-    private func checkRestore(of state: StoredState, by code: MachineCode) throws(FlotillaError) {
-        let lost: [String]
-        do { lost = try code.restore(state).lostFields } catch {
-            throw FlotillaError(.halted, "\(code.name) would halt at a snapshot of the old code: \(error)")
+    /// Checks how the old code loads the new code's snapshots of the states that the test has reached.
+    private func checkOldCode(
+        in exchange: SnapshotExchange, latest: StoredState, _ check: RollbackCheck
+    ) throws(FlotillaError) {
+        guard check != .never else { return }
+        let addsVersion = exchange.new.versions.upperBound > exchange.old.versions.upperBound
+        for state in [latest] + stage.determinism.earlierStates(of: exchange.old) {
+            if check == .always || !addsVersion { try exchange.checkRollback(of: state) }
+            try exchange.checkRoundTrip(of: state)
         }
-        guard !lost.isEmpty else { return }
-        throw FlotillaError(
-            .malformed,
-            "\(code.name) loses \(lost.joined(separator: ", ")) of the old state. Keep the old name, or list it in `droppedFields`"
-        )
     }
 
     /// Waits until a member has applied the leader's log as it is now.

@@ -12,18 +12,26 @@ struct ValueDifference: CustomStringConvertible {
     }
 
     /// `nil` if reflection shows no difference.
-    static func first(between left: Any?, and right: Any?, depth: Int = 0) -> ValueDifference? {
+    ///
+    /// - Parameter ignoresAbsent: whether to skip parts that only one value has, and optionals that are `nil` in `right`.
+    static func first(
+        between left: Any?, and right: Any?, ignoresAbsent: Bool = false, depth: Int = 0
+    ) -> ValueDifference? {
         var whole: ValueDifference { ValueDifference(path: "", left: shortText(of: left), right: shortText(of: right)) }
-        guard let left, let right else { return left == nil && right == nil ? nil : whole }
+        guard let left, let right else { return ignoresAbsent || left == nil && right == nil ? nil : whole }
         if let left = left as? AnyHashable, left == right as? AnyHashable { return nil }
         let (ours, theirs) = (parts(of: left), parts(of: right))
         let style = Mirror(reflecting: left).displayStyle
+        if ignoresAbsent, style == .optional, theirs.isEmpty { return nil }
         let isOneCase = style != .enum && style != .optional || ours.keys == theirs.keys
         guard !ours.isEmpty || !theirs.isEmpty, isOneCase, depth < depthMax else {
             return String(reflecting: left) == String(reflecting: right) ? nil : whole
         }
         for name in Set(ours.keys).union(theirs.keys).sorted() {
-            guard var found = first(between: ours[name], and: theirs[name], depth: depth + 1) else { continue }
+            guard
+                var found = first(
+                    between: ours[name], and: theirs[name], ignoresAbsent: ignoresAbsent, depth: depth + 1)
+            else { continue }
             found.path = name + found.path
             return found
         }

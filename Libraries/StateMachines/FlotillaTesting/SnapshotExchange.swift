@@ -1,0 +1,82 @@
+import FlotillaMachine
+import FlotillaWire
+
+/// Checks that the old and the new code of a state machine can load each other's snapshots.
+///
+/// The old code loads a snapshot of the new code after a rollback, and also during a rolling upgrade, when an upgraded
+/// leader sends a snapshot to a lagging member. Each method takes a state that the old code has encoded.
+struct SnapshotExchange {
+    private static let rollbackAdvice =
+        "Keep writing the old fields with their old names and types. To remove a field, first deploy a version that "
+        + "resets the field to its initial value and stops using it. To accept a one-way change, pass "
+        + "`checksRollback: false`"
+
+    let old: MachineCode
+    let new: MachineCode
+
+    /// Checks that the new code loads the state and knows all of its fields.
+    ///
+    /// - Parameter isRollback: whether the cluster has run `new` before. Such code cannot have listed later fields in
+    ///   `droppedFields`, so it may discard fields that still have their initial values.
+    func checkUpgrade(of state: StoredState, isRollback: Bool) throws(FlotillaError) {
+        let lost: [String]
+        do { lost = try new.restore(state).lostFields } catch {
+            throw FlotillaError(.halted, "\(new.name) would halt at a snapshot of the old code: \(error)")
+        }
+        // If the state cannot be converted back, the fields are lost, which the error below reports.
+        if lost.isEmpty || isRollback && (try? old.rewrite(new.rewrite(state))) == state { return }
+        throw FlotillaError(
+            .malformed,
+            "\(new.name) loses \(lost.joined(separator: ", ")) of the old state. Keep a renamed field's old name in "
+                + "CodingKeys, or list a removed field in `droppedFields`")
+    }
+
+    /// Checks that the old code gets its state back from a snapshot of the new code.
+    func checkRollback(of state: StoredState) throws(FlotillaError) {
+        // The new code writes no snapshot of a state that it cannot load. `checkUpgrade` covers that direction.
+        guard let upgraded = try? new.rewrite(state) else { return }
+        let found: ValueDifference?
+        do {
+            // An optional field in `droppedFields` comes back as `nil`, which the old code has to handle anyway.
+            found = try old.difference(between: state, and: old.rewrite(upgraded), ignoresAbsent: true)
+        } catch {
+            throw FlotillaError(
+                .halted,
+                "after a rollback, \(old.name) would halt at a snapshot of the new code (\(error)). \(Self.rollbackAdvice)"
+            )
+        }
+        guard let found else { return }
+        throw FlotillaError(
+            .malformed,
+            "after a rollback, \(old.name) would load a different state from a snapshot of the new code (\(found)). "
+                + Self.rollbackAdvice)
+    }
+
+    /// Checks that a member loses no data if it loads a new snapshot with the old code, and is upgraded afterwards.
+    func checkRoundTrip(of state: StoredState) throws(FlotillaError) {
+        // A member that cannot load a snapshot halts, and loses no data.
+        guard let upgraded = try? new.rewrite(state),
+            let found = try? new.difference(between: upgraded, and: new.rewrite(old.rewrite(upgraded)))
+        else { return }
+        throw FlotillaError(
+            .malformed,
+            "during a rolling upgrade or a rollback, \(old.name) would lose data from a snapshot of the new code "
+                + "(\(found)). Add a version, and move data to new fields only when handling `versionChanged`")
+    }
+}
+
+extension MachineCode {
+    /// Loads a snapshot, and returns the snapshot that this code writes of the loaded state.
+    fileprivate func rewrite(_ state: StoredState) throws -> StoredState {
+        try StoredState(of: restore(state)) ?? state
+    }
+
+    /// Compares two snapshots of this code. Returns `nil` if the state machine's snapshots are not comparable.
+    fileprivate func difference(
+        between left: StoredState, and right: StoredState, ignoresAbsent: Bool = false
+    ) throws -> ValueDifference? {
+        guard left != right, case let machine = try restore(left), machine.hasComparableSnapshots else { return nil }
+        return ValueDifference.first(
+            between: state(machine), and: state(try restore(right)), ignoresAbsent: ignoresAbsent)
+    }
+}
