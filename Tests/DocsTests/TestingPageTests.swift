@@ -45,7 +45,7 @@ import Testing
                 case release(name: String)  // new
             }
             var taken: Set<String> = []
-            var lastReleased: String?  // new, so optional
+            var lastReleased: String?  // new
 
             static var versions: ClosedRange<MachineVersion> { 0...1 }
             static func introduced(_ command: Command) -> MachineVersion {
