@@ -170,7 +170,7 @@ let libraries: [Target] = [
         "FlotillaKit", in: "SDK", ["Flotilla", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult", hashTrees]),
     library(
         "FlotillaEmbeddedKit", in: "SDK",
-        ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult", hashTrees]),
+        ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", "FlotillaKit", "FlotillaResult", hashTrees]),
     library("FlotillaTestKit", in: "SDK", ["FlotillaEmbeddedKit", "FlotillaTesting"]),
 ]
 

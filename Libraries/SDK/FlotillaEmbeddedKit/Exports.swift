@@ -4,5 +4,7 @@
 @_exported import FlotillaFoundation
 @_exported import FlotillaResult
 
+// This import brings the conformance of `Nothing` to `FlotillaCodable`.
+@_exported import struct FlotillaKit.Nothing
 @_exported import struct HashTreeCollections.TreeDictionary
 @_exported import struct HashTreeCollections.TreeSet
