@@ -167,10 +167,14 @@ let libraries: [Target] = [
     // The kits only re-export other modules, so that an application needs one product and one import. They are separate
     // modules because their conformances of standard types could conflict with those of an existing program.
     library(
-        "FlotillaKit", in: "SDK", ["Flotilla", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult", hashTrees]),
+        "FlotillaKit", in: "SDK",
+        [
+            "Flotilla", "FlotillaClient", "FlotillaCoding", "FlotillaFoundation", "FlotillaMachine", "FlotillaMachines",
+            "FlotillaResult", "FlotillaWire", hashTrees, nioCore,
+        ]),
     library(
         "FlotillaEmbeddedKit", in: "SDK",
-        ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", "FlotillaKit", "FlotillaResult", hashTrees]),
+        ["FlotillaKit", "FlotillaEmbedded", "FlotillaConsensus", "FlotillaKernel", "FlotillaStorage"]),
     library("FlotillaTestKit", in: "SDK", ["FlotillaEmbeddedKit", "FlotillaTesting"]),
 ]
 
@@ -258,7 +262,10 @@ let examples: [Target] = [
 let testTargets: [Target] = [
     tests(
         "DocsTests",
-        ["FlotillaKit", "FlotillaEmbeddedKit", "FlotillaTestKit", "Hall", hummingbird, lifecycle, logging, signals]),
+        [
+            "FlotillaKit", "FlotillaEmbeddedKit", "FlotillaTestKit", "FlotillaStore", "Hall", hummingbird, lifecycle,
+            logging, metrics, signals,
+        ]),
     tests("HallTests", ["Hall", "FlotillaTesting", "FlotillaWire"]),
     tests("SeatsTests", ["Seats", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
     tests("BankTests", ["Accounts", "FlotillaCoding", "FlotillaMachine", "FlotillaTesting", "FlotillaWire", nioCore]),
