@@ -59,6 +59,33 @@ import Testing
         }
     }
 
+    /// FlotillaKit exports the types of these modules individually, and `Counter` as `CounterMachine`.
+    @Test(arguments: ["SDK/Flotilla", "StateMachines/FlotillaMachines", "Protocol/FlotillaWire"])
+    func `the kits export every type of the API reference`(library: String) throws {
+        let module = URL(filePath: library).lastPathComponent
+        let exports = try String(
+            contentsOf: Self.root.appending(path: "Libraries/SDK/FlotillaKit/Exports.swift"), encoding: .utf8)
+        let types = try swiftFiles(in: "Libraries/\(library)").flatMap(documentedTypes)
+        let missing = types.filter { $0 != "Counter" && !exports.contains(" \(module).\($0)\n") }
+        #expect(!types.isEmpty)
+        #expect(missing.isEmpty)
+    }
+
+    /// Returns the top-level public types of a file, except those that are hidden from the API reference.
+    private func documentedTypes(in file: URL) throws -> [Substring] {
+        let declaration = /public (?:final |indirect )?(?:struct|class|enum|actor|protocol|typealias) (\w+)/
+        let lines = try String(contentsOf: file, encoding: .utf8).split(separator: "\n")
+        return zip([""] + lines, lines).compactMap { previous, line in
+            previous.hasPrefix("@_documentation") ? nil : line.prefixMatch(of: declaration)?.1
+        }
+    }
+
+    private func swiftFiles(in folder: String) throws -> [URL] {
+        let url = Self.root.appending(path: folder)
+        let files = try #require(FileManager.default.enumerator(at: url, includingPropertiesForKeys: nil))
+        return files.compactMap { $0 as? URL }.filter { $0.pathExtension == "swift" }
+    }
+
     private func folders(in folder: String) throws -> [String] {
         try FileManager.default.contentsOfDirectory(atPath: Self.root.appending(path: folder).path())
             .filter { !$0.contains(".") }
@@ -66,9 +93,7 @@ import Testing
 
     /// Each import in the Swift files below a folder.
     private func imports(in folder: String) throws -> [(file: String, module: String)] {
-        let url = Self.root.appending(path: folder)
-        let files = try #require(FileManager.default.enumerator(at: url, includingPropertiesForKeys: nil))
-        return try files.compactMap { $0 as? URL }.filter { $0.pathExtension == "swift" }.flatMap { file in
+        try swiftFiles(in: folder).flatMap { file in
             try String(contentsOf: file, encoding: .utf8).split(separator: "\n").compactMap { line in
                 let words = line.split(separator: " ")
                 guard let place = words.firstIndex(of: "import"), place < 2, words.count > place + 1,

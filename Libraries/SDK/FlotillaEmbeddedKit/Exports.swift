@@ -1,10 +1,12 @@
 // Everything that a program with an embedded node needs, in one import.
-@_exported import FlotillaCoding
 @_exported import FlotillaEmbedded
-@_exported import FlotillaFoundation
-@_exported import FlotillaResult
+@_exported import FlotillaKit
 
-// This import brings the conformance of `Nothing` to `FlotillaCodable`.
-@_exported import struct FlotillaKit.Nothing
-@_exported import struct HashTreeCollections.TreeDictionary
-@_exported import struct HashTreeCollections.TreeSet
+// The types of a node's settings and errors. The other types of these modules are not for applications.
+@_exported import struct FlotillaConsensus.RaftSettings
+@_exported import struct FlotillaKernel.ClusterSettings
+@_exported import enum FlotillaKernel.HaltDiffering
+@_exported import struct FlotillaKernel.KernelConfiguration
+@_exported import enum FlotillaKernel.MachineUpgrade
+@_exported import struct FlotillaStorage.StorageError
+@_exported import enum FlotillaStorage.WALSyncMethod

@@ -1,8 +1,69 @@
 // Everything that a client needs, in one import.
-@_exported import Flotilla
+@_exported import FlotillaClient
 @_exported import FlotillaCoding
 @_exported import FlotillaFoundation
+@_exported import FlotillaMachine
 @_exported import FlotillaResult
 
+// These types are exported individually, because their modules also contain names that other libraries use: `Counter`
+// (swift-metrics) and `ClientRequest` (gRPC). Exporting any type of a module also exports that module's extensions.
+@_exported import protocol Flotilla.ByteContent
+@_exported import protocol Flotilla.ByteConvertible
+@_exported import struct Flotilla.KeyValueListing
+@_exported import struct Flotilla.LeaseLost
+@_exported import struct Flotilla.LockHolder
+@_exported import struct Flotilla.LockLost
+@_exported import struct Flotilla.QueryAnswers
+@_exported import struct Flotilla.QueueJob
+@_exported import struct Flotilla.QueueJobs
+@_exported import enum Flotilla.TreeCondition
+@_exported import struct Flotilla.TreeDeletion
+@_exported import struct Flotilla.TreeListing
+@_exported import class Flotilla.TreeProjection
+@_exported import class Flotilla.TreeTransaction
+@_exported import struct Flotilla.TreeWatch
+@_exported import struct FlotillaMachines.KeyValue
+@_exported import struct FlotillaMachines.Locks
+@_exported import struct FlotillaMachines.Queue
+@_exported import struct FlotillaMachines.Tree
+@_exported import struct FlotillaMachines.TreeInterpolation
+@_exported import struct FlotillaMachines.TreePath
+@_exported import struct FlotillaMachines.TreePattern
+@_exported import struct FlotillaWire.AppliedEntry
+@_exported import struct FlotillaWire.ClusterConfiguration
+@_exported import struct FlotillaWire.ClusterID
+@_exported import struct FlotillaWire.ClusterName
+@_exported import struct FlotillaWire.ClusterPage
+@_exported import enum FlotillaWire.CommandPriority
+@_exported import struct FlotillaWire.FlotillaError
+@_exported import struct FlotillaWire.FormatLevel
+@_exported import struct FlotillaWire.Intent
+@_exported import enum FlotillaWire.Limits
+@_exported import struct FlotillaWire.LiveIndexes
+@_exported import struct FlotillaWire.LogIndex
+@_exported import struct FlotillaWire.MachineVersion
+@_exported import struct FlotillaWire.Member
+@_exported import struct FlotillaWire.MemberChanged
+@_exported import struct FlotillaWire.MemberList
+@_exported import enum FlotillaWire.MemberRole
+@_exported import struct FlotillaWire.MessageMark
+@_exported import struct FlotillaWire.NameError
+@_exported import struct FlotillaWire.NamedValue
+@_exported import struct FlotillaWire.NodeAddress
+@_exported import struct FlotillaWire.NodeID
+@_exported import enum FlotillaWire.NodeMark
+@_exported import struct FlotillaWire.NodeName
+@_exported import struct FlotillaWire.NodeOverview
+@_exported import struct FlotillaWire.NodePage
+@_exported import enum FlotillaWire.QueryConsistency
+@_exported import struct FlotillaWire.Roster
+@_exported import struct FlotillaWire.ServerID
+@_exported import struct FlotillaWire.ServerUID
+@_exported import struct FlotillaWire.SessionID
+@_exported import struct FlotillaWire.Term
+@_exported import protocol FlotillaWire.WireCodable
+@_exported import struct FlotillaWire.WireError
+@_exported import struct FlotillaWire.WireReader
 @_exported import struct HashTreeCollections.TreeDictionary
 @_exported import struct HashTreeCollections.TreeSet
+@_exported import struct NIOCore.ByteBuffer
