@@ -1,5 +1,4 @@
-import FlotillaCoding
-import FlotillaEmbedded
+import FlotillaEmbeddedKit
 
 /// The state machine of docs/build/messages.md.
 struct Banner: CodableMachine {

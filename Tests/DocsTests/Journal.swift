@@ -1,5 +1,4 @@
-import FlotillaCoding
-import FlotillaEmbedded
+import FlotillaEmbeddedKit
 
 struct Journal: CodableMachine {
     var lines = 0

@@ -1,5 +1,4 @@
-import FlotillaCoding
-import FlotillaEmbedded
+import FlotillaEmbeddedKit
 import Hummingbird
 import Logging
 import ServiceLifecycle

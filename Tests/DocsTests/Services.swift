@@ -1,4 +1,4 @@
-import FlotillaEmbedded
+import FlotillaEmbeddedKit
 import ServiceLifecycle
 
 /// The worker of docs/build/embedding.md.

@@ -1,7 +1,4 @@
-import FlotillaCoding
-import FlotillaMachine
-import FlotillaResult
-import HashTreeCollections
+import FlotillaEmbeddedKit
 
 struct Stock: CodableMachine, MachineWithThrowingQueries {
     enum Problem: Error, FlotillaCodable { case unknown, soldOut }

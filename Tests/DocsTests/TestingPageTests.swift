@@ -1,6 +1,4 @@
-import FlotillaCoding
-import FlotillaEmbedded
-import FlotillaTesting
+import FlotillaTestKit
 import Foundation
 import TestSupport
 import Testing

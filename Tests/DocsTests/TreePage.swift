@@ -1,4 +1,4 @@
-import FlotillaEmbedded
+import FlotillaKit
 
 /// The samples of docs/build/tree.md.
 enum TreePage {

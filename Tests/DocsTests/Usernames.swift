@@ -1,5 +1,4 @@
-import FlotillaCoding
-import FlotillaEmbedded
+import FlotillaEmbeddedKit
 
 /// The state machine of README.md and docs/start/swift-service.md.
 struct Usernames: CodableMachine {

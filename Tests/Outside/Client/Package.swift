@@ -1,7 +1,7 @@
 // swift-tools-version:6.2
 import PackageDescription
 
-let flotilla = Target.Dependency.product(name: "Flotilla", package: "flotilla")
+let flotilla = Target.Dependency.product(name: "FlotillaKit", package: "flotilla")
 
 let package = Package(
     name: "client",
@@ -12,8 +12,10 @@ let package = Package(
         .executableTarget(name: "Stock", dependencies: [flotilla]),
         .executableTarget(name: "Visits", dependencies: [flotilla]),
         .executableTarget(name: "Mails", dependencies: [flotilla]),
-        .target(name: "Hall", dependencies: [.product(name: "FlotillaCoding", package: "flotilla")]),
+        .target(name: "Hall", dependencies: [flotilla]),
+        // A smaller product instead of a kit, because outside-test builds this target again with a slow build system.
+        .target(name: "Commands", dependencies: [.product(name: "FlotillaCoding", package: "flotilla")]),
         .testTarget(
-            name: "HallTests", dependencies: ["Hall", .product(name: "FlotillaTesting", package: "flotilla")]),
+            name: "HallTests", dependencies: ["Hall", .product(name: "FlotillaTestKit", package: "flotilla")]),
     ]
 )

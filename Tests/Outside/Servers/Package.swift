@@ -16,7 +16,7 @@ let package = Package(
         .executableTarget(
             name: "Web",
             dependencies: [
-                .product(name: "FlotillaEmbedded", package: "flotilla"),
+                .product(name: "FlotillaEmbeddedKit", package: "flotilla"),
                 .product(name: "Hummingbird", package: "hummingbird"),
             ]),
         // Written for release 0.1, and copied here from Tests/Released.

@@ -1,5 +1,4 @@
-import FlotillaCoding
-import FlotillaMachine
+import FlotillaKit
 
 /// The seats of a hall, each of which somebody can hold for a minute, and buy meanwhile.
 public struct Seats: CodableMachine {

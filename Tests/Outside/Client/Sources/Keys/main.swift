@@ -1,4 +1,4 @@
-import Flotilla
+import FlotillaKit
 
 struct User: Codable {
     var name: String

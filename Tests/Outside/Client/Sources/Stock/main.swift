@@ -1,4 +1,4 @@
-import Flotilla
+import FlotillaKit
 
 let client = try await FlotillaClient.connect(to: CommandLine.arguments[1])
 let kv = try client.keyValue("kv")

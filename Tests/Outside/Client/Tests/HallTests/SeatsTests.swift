@@ -1,4 +1,4 @@
-import FlotillaTesting
+import FlotillaTestKit
 import Hall
 import Testing
 

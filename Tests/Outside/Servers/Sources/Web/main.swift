@@ -1,4 +1,4 @@
-import FlotillaEmbedded
+import FlotillaEmbeddedKit
 import Hummingbird
 
 // The port of this server, the address of its node, and the addresses of all nodes.

@@ -1,0 +1,5 @@
+import FlotillaCoding
+
+enum Command: FlotillaCodable {
+    case claim(name: String)
+}
