@@ -1,0 +1,26 @@
+# Configures the API reference on Swift Package Index. `make docs` builds the same modules.
+version: 1
+builder:
+  configs:
+    - platform: linux
+      custom_documentation_parameters:
+        - --experimental-skip-synthesized-symbols
+        - --disable-parameters-and-returns-validation
+      # Readers start at the first module. After the kits, each module precedes the modules that it imports.
+      documentation_targets:
+        - FlotillaKit
+        - FlotillaEmbeddedKit
+        - FlotillaTestKit
+        - FlotillaEmbedded
+        - Flotilla
+        - FlotillaStore
+        - FlotillaClient
+        - FlotillaTesting
+        - FlotillaNode
+        - FlotillaKernel
+        - FlotillaFoundation
+        - FlotillaResult
+        - FlotillaCoding
+        - FlotillaMachines
+        - FlotillaMachine
+        - FlotillaWire
