@@ -1,4 +1,4 @@
-import FlotillaKit
+import FlotillaEmbeddedKit
 
 /// The samples of docs/build/tree.md.
 enum TreePage {

@@ -22,7 +22,7 @@ enum ClientKitUse {
     static func countVisit(_ client: FlotillaClient, failures: Counter) async throws {
         do {
             let visits = try await client.create("visits", of: CounterMachine.self)
-            print(try await visits.add(1))
+            print(try await visits.add(1), try await visits.value())
         } catch let error as FlotillaError where error.fate == .notApplied && error.code == .busy {
             failures.increment()
         }
