@@ -76,6 +76,12 @@ struct HeldMessages {
             uniqueKeysWithValues: returning.sorted { $0.key < $1.key }.prefix(limit).map { ($0.key, $0.value) })
     }
 
+    /// Whether a consumer has received the latest delivery of a message, and has not released it.
+    func isAssigned(_ id: UInt64, to consumer: UInt64) -> Bool {
+        let place = messages[id]?.place
+        return place == .held(by: consumer) || place == .releasing(by: consumer)
+    }
+
     /// Marks messages that a consumer gives back or rejects.
     ///
     /// - Returns: the messages without those that another consumer holds.
