@@ -38,6 +38,24 @@ import Testing
             return reply
         }
 
+        /// Applies a retry from its bytes, as a member does.
+        @discardableResult
+        mutating func retry(
+            _ ids: [UInt64], after delay: Queue.Retry.Delay = .backoff, by session: UInt64
+        ) throws -> Queue.Reply {
+            index = index.next
+            let context = ApplyContext(
+                index: index, term: 1, time: time, machineVersion: queue.version, session: SessionID(session))
+            let bytes = encoded(Queue.Retry(ids, after: delay))
+            var reader = WireReader(bytes)
+            let command = try Queue.readCommand(from: &reader, at: queue.version)
+            var effects = Effects()
+            let direct = bytes.withUnsafeReadableBytes { queue.applyEncoded($0, at: context, effects: &effects) }
+            let reply = direct ?? queue.apply(command, at: context, effects: &effects)
+            take(effects)
+            return reply
+        }
+
         mutating func tell(_ event: MachineEvent) {
             index = index.next
             var effects = Effects()
@@ -202,7 +220,7 @@ import Testing
         }
     }
 
-    @Test(arguments: seeds(quick: 4, full: 10), [0, 1] as [MachineVersion])
+    @Test(arguments: seeds(quick: 4, full: 10), [0, 1, 3] as [MachineVersion])
     func `whatever happens, each message is ready, held by one, delayed, dead or gone, also over snapshots`(
         seed: UInt64, version: MachineVersion
     ) throws {
@@ -220,6 +238,10 @@ import Testing
                     rig.run(.enqueueLater(ByteBuffer(integer: step), milliseconds: .random(in: 0...99, using: &draws)))
                 case 1: rig.run(.consume(prefetch: 4, working: .random(in: 0...3, using: &draws)), by: session)
                 case 2: rig.run(.leave(working: .random(in: 0...3, using: &draws)), by: session)
+                case 3 where version >= 3:
+                    let held = rig.queue.consumers.compactMap(\.held.first)
+                    let fixed = Queue.Retry.Delay.milliseconds(.random(in: 0...99, using: &draws))
+                    try rig.retry(held + some, after: Bool.random(using: &draws) ? .backoff : fixed, by: session)
                 default: break
                 }
             }
@@ -237,7 +259,10 @@ import Testing
                 settled.formUnion(before.subtracting(rig.queue.entries.all.keys))
             }
             check(rig.queue, settled, step)
-            if step % 100 == 99 { rig.queue = try restored(rig.queue) }
+            if step % 100 == 99 {
+                rig.queue = try restored(rig.queue)
+                rig.queue.version = version
+            }
         }
         #expect(!settled.isEmpty && !rig.queue.entries.isEmpty)
     }

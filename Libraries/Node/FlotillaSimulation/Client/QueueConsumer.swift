@@ -11,7 +11,7 @@ import NIOCore
 final class QueueConsumer {
     /// A command of the session. It is sent again until it is answered.
     private struct OpenCommand {
-        var command: Queue.Command
+        var command: any WireCodable
         var copies: [UInt64] = []
     }
 
@@ -65,7 +65,7 @@ final class QueueConsumer {
         try takeReply()
         guard let (host, server) = world.leader(of: cluster) else { return }
         let isLate = sentAt + Self.patience <= world.scheduler.now
-        if open == nil, let command = nextCommand(isIdle: isLate) {
+        if open == nil, let command = nextCommand(isIdle: isLate, at: server.machineVersion) {
             serial += 1
             open = OpenCommand(command: command)
         }
@@ -76,12 +76,17 @@ final class QueueConsumer {
         open?.copies.append(number)
     }
 
-    private func nextCommand(isIdle: Bool) -> Queue.Command? {
-        guard serial > 0 else { return .subscribe(prefetch: UInt32(random.number(2...4))) }
+    private func nextCommand(isIdle: Bool, at version: MachineVersion) -> (any WireCodable)? {
+        guard serial > 0 else { return Queue.Command.subscribe(prefetch: UInt32(random.number(2...4))) }
         // Deliveries are lost when a connection breaks, so an idle consumer asks for them again.
-        guard !held.isEmpty else { return isIdle ? .resume : nil }
+        guard !held.isEmpty else { return isIdle ? Queue.Command.resume : nil }
         let id = held.removeFirst()
-        return random.chance(perMille: 100) ? .giveBack([id]) : .settle([id])
+        guard random.chance(perMille: 100) else { return Queue.Command.settle([id]) }
+        switch serial % 3 {
+        case 0: return Queue.Command.giveBack([id])
+        case 1 where version >= 3: return Queue.Retry([id], after: .milliseconds(UInt64(random.number(0...2_000))))
+        default: return Queue.Retry([id], after: .backoff)
+        }
     }
 
     // MARK: The session
@@ -120,7 +125,9 @@ final class QueueConsumer {
     private func takeReply() throws(Violation) {
         guard let open, let reply = open.copies.compactMap(trialClient.answer).first else { return }
         self.open = nil
-        guard case .settle(let ids) = open.command, try read(Queue.Reply.self, from: reply) == .done(count: 1) else {
+        guard case .settle(let ids)? = open.command as? Queue.Command,
+            try read(Queue.Reply.self, from: reply) == .done(count: 1)
+        else {
             return
         }
         for id in ids { try truth.settle(id) }

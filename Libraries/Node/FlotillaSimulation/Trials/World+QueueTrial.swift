@@ -79,7 +79,7 @@ extension World {
 
     /// How many messages a member's queue has, including dead letters.
     private func messages(in server: HostedServer) -> UInt64 {
-        let names = ["queue_messages_ready", "queue_messages_held", "queue_dead_letters"]
+        let names = ["queue_messages_ready", "queue_messages_held", "queue_messages_delayed", "queue_dead_letters"]
         return server.machine.overview.filter { names.contains($0.name) }.reduce(0) { $0 + $1.value }
     }
 }

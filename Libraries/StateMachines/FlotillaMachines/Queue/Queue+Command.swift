@@ -3,48 +3,48 @@ import FlotillaWire
 import NIOCore
 
 extension Queue {
-    /// Changes a queue.
+    /// A command that changes a queue.
     public enum Command: WireCodable, Equatable {
         /// Adds a message. The reply is `enqueued` or `full`.
         ///
-        /// A `key` makes this idempotent: if one of the latest 16,384 messages with a key has the same, no message is
-        /// added.
+        /// The message is not added if `key` is among the last 16,384 deduplication keys.
         ///
-        /// A message of more than 16,777,196 bytes can't be delivered: it would be longer than what a session may be
-        /// sent at once. Nodes take one that is up to 7 bytes longer if their `command-max-bytes` is at its highest.
+        /// A message of more than 16,777,196 bytes exceeds the size limit of session messages and cannot be delivered.
+        /// Nodes accept up to 7 bytes more if `command-max-bytes` has its highest value.
         case enqueue(ByteBuffer, key: ByteBuffer? = nil)
         /// Makes the sender's session a consumer, or changes its limit. `prefetch` is the most messages that it may
         /// hold at a time.
         ///
         /// The reply to this and all following commands is `done` or `noSession`.
         case subscribe(prefetch: UInt32)
-        /// Ends the session's role as a consumer. Its messages go to others.
+        /// Removes the session from the consumers, and requeues its messages.
         case unsubscribe
-        /// Acknowledges messages, which removes them for good. They must be held by the session or by nobody.
+        /// Acknowledges messages, which removes them permanently. They must be held by the session or by no consumer.
         case settle([UInt64])
-        /// Returns messages that the session holds to the queue.
+        /// Returns messages that the session holds to the queue, for immediate redelivery.
         case giveBack([UInt64])
-        /// Makes messages dead letters. They must be held by the session or by nobody.
+        /// Makes messages dead letters. They must be held by the session or by no consumer.
         case reject([UInt64])
         /// Sends the session all messages that it holds again.
         case resume
         /// Requeues dead letters and resets their delivery limit.
         case revive([UInt64])
-        /// Removes dead letters for good.
+        /// Removes dead letters permanently.
         case drop([UInt64])
 
         // From version 1 on
 
-        /// Adds a message that is delivered after so many milliseconds. Otherwise as `enqueue`.
+        /// Adds a message like `enqueue`, and delays its delivery. Requires version 1.
         case enqueueLater(ByteBuffer, key: ByteBuffer? = nil, milliseconds: UInt64)
-        /// Does the same as `subscribe`, for a consumer that works on so many messages at a time, in the order in which it
-        /// gets them. When it is gone, only their deliveries count; with `subscribe`, those of all that it holds do.
+        /// Subscribes a consumer that processes `working` messages at a time, in the order of their delivery.
         ///
-        /// A cluster that runs version 0 takes this as `subscribe`.
+        /// When the consumer leaves, only the deliveries of those messages count towards the delivery limit. Version 0
+        /// treats this command as `subscribe`, for which all deliveries count.
         case consume(prefetch: UInt32, working: UInt32)
-        /// Does the same as `unsubscribe`, for a consumer that works on so many messages now. Only their deliveries count.
+        /// Unsubscribes a consumer that is processing `working` messages. Only their deliveries count towards the
+        /// delivery limit.
         ///
-        /// A cluster that runs version 0 takes this as `unsubscribe`.
+        /// Version 0 treats this command as `unsubscribe`.
         case leave(working: UInt32)
         /// Changes limits of the queue.
         case changeLimits(LimitChanges)
@@ -52,7 +52,7 @@ extension Queue {
 
     /// The result of a command.
     public enum Reply: WireCodable, Equatable {
-        /// The message has this number. `isNew` is `false` if it was there already, under the same key.
+        /// The ID of the message. `isNew` is `false` if a message with the same key was enqueued earlier.
         case enqueued(id: UInt64, isNew: Bool)
         /// The command was applied to this many of the named messages.
         case done(count: Int)
@@ -64,11 +64,11 @@ extension Queue {
 
     /// A message that is delivered to a consumer.
     public struct Delivery: WireCodable, Equatable, Sendable {
-        /// The message's number.
+        /// The message's ID.
         public var id: UInt64
         /// How often the message was delivered, including this time.
         public var count: UInt32
-        /// The message.
+        /// The message body.
         public var body: ByteBuffer
 
         /// A delivery with these parts.
@@ -95,8 +95,8 @@ extension Queue {
     public struct Deliveries: WireCodable, Equatable, Sendable {
         /// The deliveries, in order.
         public var list: [Delivery]
-        /// The index at which the consumer got the latest of them; zero if that is not known. They are out of date if the
-        /// consumer has left after it.
+        /// The log index at which the newest message was assigned to the consumer, or zero if the index is unknown. The
+        /// deliveries are stale if the consumer left the queue after this index.
         public var since = LogIndex.zero
 
         /// A message with these deliveries.
@@ -127,7 +127,7 @@ extension Queue.Command {
     /// key as another, empty for none; the prefetch in 4 bytes; message numbers as a list.
     ///
     /// `enqueueLater` is 10, with the milliseconds in 8 bytes at the end, and `changeLimits` 11. `consume` and `leave` are 2
-    /// and 3 with 4 more bytes, which version 0 ignores.
+    /// and 3 with 4 more bytes, which version 0 ignores. 12 is a delayed give-back, which has no case here.
     public func encode(into buffer: inout ByteBuffer) {
         func write(_ tag: UInt8, _ ids: [UInt64]) {
             buffer.writeLittle(tag)
@@ -190,12 +190,12 @@ extension Queue.Command {
                 return
             }
             self = .leave(working: try reader.integer())
-        case 4: self = .settle(try reader.numbers())
-        case 5: self = .giveBack(try reader.numbers())
-        case 6: self = .reject(try reader.numbers())
+        case 4: self = .settle(try reader.messageIDs())
+        case 5: self = .giveBack(try reader.messageIDs())
+        case 6: self = .reject(try reader.messageIDs())
         case 7: self = .resume
-        case 8: self = .revive(try reader.numbers())
-        case 9: self = .drop(try reader.numbers())
+        case 8: self = .revive(try reader.messageIDs())
+        case 9: self = .drop(try reader.messageIDs())
         case 10 where version > 0:
             let (body, key) = try reader.message()
             self = .enqueueLater(body, key: key, milliseconds: try reader.integer())
@@ -240,7 +240,7 @@ extension WireReader {
     }
 
     /// Reads the numbers of messages.
-    fileprivate mutating func numbers() throws(WireError) -> [UInt64] {
+    mutating func messageIDs() throws(WireError) -> [UInt64] {
         try list(limit: Int(Queue.Settings.prefetchMax)) { (reader) throws(WireError) -> UInt64 in
             try reader.integer()
         }

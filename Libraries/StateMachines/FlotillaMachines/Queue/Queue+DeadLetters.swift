@@ -3,10 +3,12 @@ import FlotillaWire
 
 /// Messages that were rejected or delivered too often. They wait until they are revived or dropped.
 extension Queue {
+    func hasReachedDeliveryLimit(_ entry: Entry) -> Bool { entry.countedDeliveries >= settings.deliveriesMax }
+
     /// Makes a message ready again, or a dead letter if it was delivered too often.
     mutating func requeue(_ id: UInt64) {
         entries[id]?.holder = nil
-        if let entry = entries[id], entry.deliveries - entry.forgiven >= settings.deliveriesMax {
+        if let entry = entries[id], hasReachedDeliveryLimit(entry) {
             dead.insert(inOrder: id)
         } else {
             ready.insert(inOrder: id)

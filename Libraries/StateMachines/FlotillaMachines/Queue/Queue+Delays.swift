@@ -21,9 +21,22 @@ extension Queue {
         milliseconds == 0 ? nil : time.advanced(by: .milliseconds(Int64(clamping: milliseconds)))
     }
 
+    /// Converts a delay to milliseconds, rounding up. A negative delay is zero, and the maximum is 10,000 years.
+    package static func milliseconds(of delay: Duration) -> UInt64 {
+        let (seconds, attoseconds) = min(max(delay, .zero), .seconds(315_360_000_000)).components
+        let (milliseconds, rest) = attoseconds.quotientAndRemainder(dividingBy: 1_000_000_000_000_000)
+        return UInt64(seconds * 1_000 + milliseconds + rest.signum())
+    }
+
     mutating func delay(_ id: UInt64, until due: LeaderTime) {
         dueTimes[id] = due
         delayed.insert(inOrder: Delayed(due: due, id: id))
+    }
+
+    /// Delays a batch of messages, without shifting the list of delayed messages once for each.
+    mutating func delay(_ messages: [Delayed]) {
+        for message in messages { dueTimes[message.id] = message.due }
+        delayed.merge(messages.sorted())
     }
 
     mutating func endDelay(of id: UInt64) {

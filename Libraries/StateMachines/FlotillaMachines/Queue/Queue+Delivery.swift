@@ -41,7 +41,7 @@ extension Queue {
     func send(_ deliveries: [Delivery], to session: SessionID, _ effects: inout Effects) {
         var rest = deliveries[...]
         while !rest.isEmpty {
-            let part = Self.batch(of: rest)
+            let part = Self.batch(of: rest) { $0.body.readableBytes }
             rest = rest.dropFirst(part.count)
             var message = Deliveries(list: Array(part))
             message.since = part.lazy.compactMap { entries[$0.id]?.since }.max() ?? .zero

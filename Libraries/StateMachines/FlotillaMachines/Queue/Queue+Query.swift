@@ -4,12 +4,14 @@ import FlotillaWire
 import NIOCore
 
 extension Queue {
-    /// Reads a queue.
+    /// A query that reads a queue.
     public enum Query: WireCodable, Equatable {
+        /// Returns the message counts and the limits.
         case status
-        /// Messages that wait for a consumer, with numbers above `after`. At most `limit`, 1,000, and about 1 MiB.
+        /// Returns ready messages with IDs above `after`. A page has at most `limit` messages, 1,000 messages and 1
+        /// MiB, except that a larger message is returned alone.
         case ready(after: UInt64, limit: UInt32)
-        /// Dead letters, with the same limits.
+        /// Returns dead letters with IDs above `after`, with the same page limits as `ready`.
         case dead(after: UInt64, limit: UInt32)
     }
 
@@ -25,20 +27,23 @@ extension Queue {
         public var consumers: Int
         /// The bytes of all messages.
         public var bytes: Int
-        /// Messages that wait until a time.
+        /// Messages that were enqueued or given back with a delay that has not ended.
         public var delayed = 0
-        /// The limits; `nil` from a node of the first release.
+        /// The limits, or `nil` if a node of release 0.1 answered.
         public var limits: Settings?
     }
 
     /// The result of a query.
     public enum Answer: WireCodable, Equatable {
+        /// The answer to `status`.
         case status(Status)
+        /// A page of messages in ascending order of their IDs. An empty page marks the end.
         case messages([Delivery])
     }
 }
 
 extension Queue {
+    /// Answers a query from the current state.
     public func answer(_ query: Query, at context: QueryContext) -> Answer {
         switch query {
         case .status:
@@ -56,20 +61,22 @@ extension Queue {
     private func page(_ ids: Deque<UInt64>, _ after: UInt64, _ limit: UInt32) -> [Delivery] {
         guard after < .max else { return [] }
         let found = ids[ids.firstPlace(notBelow: after + 1)...].prefix(Int(min(limit, Settings.pageMax)))
-            .compactMap { delivery($0) }
-        return Array(Self.batch(of: found[...]))
+        return Self.batch(of: found) { entries[$0]?.body.count ?? 0 }.compactMap { delivery($0) }
     }
 
     /// As many messages from the front as are sent at once. At least one, however long it is.
-    static func batch(of deliveries: ArraySlice<Delivery>) -> ArraySlice<Delivery> {
+    static func batch<Messages: Collection>(
+        of messages: Messages, size: (Messages.Element) -> Int
+    ) -> Messages.SubSequence {
         var bytes = 0
-        let count = deliveries.prefix { delivery in
-            bytes += delivery.body.readableBytes
+        let count = messages.prefix { message in
+            bytes += size(message)
             return bytes <= Settings.messageBytes
         }.count
-        return deliveries.prefix(max(count, 1))
+        return messages.prefix(max(count, 1))
     }
 
+    /// The queue's metrics.
     public var overview: [NamedValue] {
         [
             NamedValue("queue_messages_ready", UInt64(ready.count)),

@@ -3,12 +3,12 @@ import NIOCore
 
 /// The memory of a queue.
 extension Queue {
-    /// Keys count with their longest length.
+    /// An estimate of the memory that the queue uses, in bytes. Each key counts with the maximum key length.
     public var estimatedMemoryBytes: Int? {
         bytes + entries.count * 128 + delayed.count * 80 + (recentKeys.count + consumers.count) * 512
     }
 
-    /// New messages do.
+    /// Returns whether the command would add a new message.
     public func mayGrow(_ command: Command) -> Bool {
         switch command {
         case .enqueue(_, let key), .enqueueLater(_, let key, _): key.flatMap { idsByKey[$0] } == nil

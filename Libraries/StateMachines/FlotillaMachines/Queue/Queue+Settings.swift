@@ -7,9 +7,9 @@ extension Queue {
     public struct Settings: WireCodable, Equatable {
         /// How often a message is delivered before it becomes a dead letter.
         public var deliveriesMax: UInt32 = 20
-        /// The most messages, including dead letters.
+        /// The maximum number of messages, including delayed messages and dead letters.
         public var messagesMax = 1_000_000
-        /// The most bytes of all messages. They are in memory.
+        /// The maximum total size of all messages in bytes. The queue keeps all messages in memory.
         public var bytesMax = 256 << 20
 
         /// How many message keys are remembered.
@@ -51,13 +51,14 @@ extension Queue {
         }
     }
 
-    /// New limits of a queue that runs; `nil` for those that stay.
+    /// Changes to the limits of a running queue. A `nil` value leaves that limit unchanged.
     public struct LimitChanges: WireCodable, Equatable {
-        /// How often a message is delivered before it becomes a dead letter. Counts for a message when it comes back.
+        /// The number of deliveries after which a message becomes a dead letter. It is checked when a message returns
+        /// to the queue.
         public var deliveriesMax: UInt32?
-        /// The most messages, including dead letters. What is there stays, even if it is more.
+        /// The maximum number of messages. Lowering the limit deletes no messages.
         public var messagesMax: Int?
-        /// The most bytes of all messages. Again, what is there stays.
+        /// The maximum total size of all messages in bytes. Lowering the limit deletes no messages.
         public var bytesMax: Int?
 
         /// Changes of these limits.

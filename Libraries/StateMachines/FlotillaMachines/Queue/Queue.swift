@@ -3,22 +3,22 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// A message queue. Each message goes to one consumer at a time, until that acknowledges it (`settle`).
+/// A work queue with at-least-once delivery.
 ///
-/// A consumer is a client session. When it ends, its messages go to others. A message that was delivered too often
-/// without being acknowledged becomes a dead letter. Messages are delivered in the order of their numbers; one that was
-/// returned comes before later ones.
+/// The queue assigns each message to one consumer at a time, and keeps the message until a consumer settles
+/// (acknowledges) it. A consumer is a client session. When the session ends, the queue redelivers its messages. Ready
+/// messages are delivered in the order of their IDs, and a delayed message does not block later messages. A message
+/// that reaches the delivery limit becomes a dead letter.
 ///
-/// A delivery can be lost with the connection or the leader. A new leader sends all held messages again, and a consumer
-/// that was cut off requests them (`resume`). So a consumer may get a delivery twice, with the same number and count.
+/// A delivery can be lost with a connection or a leader. A new leader therefore resends all held messages, and a
+/// consumer requests them after a disconnect. A consumer may thus receive a delivery twice, with the same ID and count.
 ///
-/// A consumer can say how many messages it works on at a time. If it is gone, only the deliveries of those count: the
-/// others were waiting at the client.
+/// The versions of the state machine add these features:
 ///
-/// Version 1 has that, messages that wait until a time, and limits that change. Commands and snapshots of version 0 stay
-/// as they were. From version 2 on, such a consumer is sent at most 4 MiB beyond the messages that it works on.
-///
-/// The machine shows the use of effects: deliveries are messages to sessions, and the leader monitors the consumers.
+/// - Version 1 adds delayed messages and changeable limits. Prefetched messages do not count towards the delivery
+///   limit.
+/// - Version 2 limits the prefetched messages of a consumer to about 4 MiB.
+/// - Version 3 can delay the redelivery of a message that a worker gives back.
 public struct Queue: StateMachine {
     /// A message and its state.
     struct Entry: Sendable {
@@ -35,6 +35,9 @@ public struct Queue: StateMachine {
 
         /// Further deliveries are not counted.
         static let deliveriesMax = UInt32.max - 1
+
+        /// The deliveries that count towards the delivery limit and the backoff.
+        var countedDeliveries: UInt32 { deliveries - forgiven }
 
         /// Records a delivery.
         mutating func deliver(to consumer: Consumer, at index: LogIndex) {
@@ -62,9 +65,10 @@ public struct Queue: StateMachine {
         var heldBytes = 0
     }
 
+    /// The name under which nodes register the state machine: `queue`.
     public static var registryName: String { "queue" }
 
-    /// The version of the machine that the cluster runs.
+    /// Selects the snapshot format. It is at most 1 after a restore, so commands use the version of their context.
     var version: MachineVersion = 0
     /// The limits now.
     var settings: Settings
@@ -99,30 +103,34 @@ public struct Queue: StateMachine {
     /// An empty queue with the default settings.
     public init() { settings = Settings() }
 
-    /// An empty queue.
+    /// Creates an empty queue with the limits in the configuration, or with the default limits if there are none.
     ///
-    /// - Throws: `WireError` if the settings are malformed or make no sense.
+    /// - Throws: `WireError` if the settings are malformed or a limit is out of range.
     public init(configuration: MachineConfiguration) throws {
         settings =
             configuration.settings.readableBytes == 0 ? Settings() : try Settings(wholePiece: configuration.settings)
     }
 
+    /// The type of the session messages that consumers receive.
     public typealias Message = Deliveries
 
     // MARK: Commands
 
-    public static var versions: ClosedRange<MachineVersion> { 0...2 }
+    /// The versions of the state machine that this release can run.
+    public static var versions: ClosedRange<MachineVersion> { 0...3 }
 
-    public static func readCommand(
-        from reader: inout WireReader, at version: MachineVersion
-    ) throws(WireError) -> Command { try Command(from: &reader, at: version) }
-
+    /// Applies a command, and delivers the messages that are ready afterwards.
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) -> Reply {
-        let next = delayed.first
+        let firstDelayed = delayed.first
         let reply = perform(command, at: context, &effects)
-        deliverReady(at: context, &effects)
-        if delayed.first != next { setTimer(&effects) }
+        finishCommand(firstDelayedBefore: firstDelayed, at: context, &effects)
         return reply
+    }
+
+    /// Delivers ready messages, and resets the timer if the command has changed the first delayed message.
+    mutating func finishCommand(firstDelayedBefore: Delayed?, at context: ApplyContext, _ effects: inout Effects) {
+        deliverReady(at: context, &effects)
+        if delayed.first != firstDelayedBefore { setTimer(&effects) }
     }
 
     private mutating func perform(_ command: Command, at context: ApplyContext, _ effects: inout Effects) -> Reply {
@@ -137,7 +145,7 @@ public struct Queue: StateMachine {
         case .unsubscribe: return unsubscribe(session, working: nil, &effects)
         case .leave(let working): return unsubscribe(session, working: working, &effects)
         case .settle(let ids): return .done(count: ids.count { settle($0, by: session) })
-        case .giveBack(let ids): return .done(count: ids.count { giveBack($0, by: session) })
+        case .giveBack(let ids): return .done(count: giveBack(ids, after: .milliseconds(0), at: context))
         case .reject(let ids): return .done(count: ids.count { reject($0, by: session) })
         case .resume:
             guard let session else { return .noSession }
@@ -151,6 +159,7 @@ public struct Queue: StateMachine {
         }
     }
 
+    /// Handles an ended session, an expired delay or a version change.
     public mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
         switch event {
         case .down(let session, _): _ = removeConsumer(session, working: nil)
@@ -163,11 +172,10 @@ public struct Queue: StateMachine {
         deliverReady(at: context, &effects)
     }
 
-    /// Raises the number of the next message.
+    /// Ensures that new messages get IDs above `floor`.
     public mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext) { lastID = max(lastID, floor) }
 
-    /// Monitors the consumers, and sends them all messages that they hold again: the previous leader's may be lost. Sets
-    /// the timer again, which ended with that leader.
+    /// Restores the monitors and the timer on a new leader, and resends all messages that consumers hold.
     public func entered(_ role: MachineRole, effects: inout Effects) {
         guard role == .leader else { return }
         for consumer in consumers {
@@ -213,13 +221,6 @@ public struct Queue: StateMachine {
         release(id)
         unlist(id)
         remove(id)
-        return true
-    }
-
-    private mutating func giveBack(_ id: UInt64, by session: SessionID?) -> Bool {
-        guard let session, entries[id]?.holder == session else { return false }
-        release(id)
-        requeue(id)
         return true
     }
 
