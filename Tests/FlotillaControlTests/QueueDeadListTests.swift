@@ -22,6 +22,14 @@ import Testing
         return queue
     }
 
+    @Test(arguments: [1_000, 1_001]) func `a truncated list is reported`(count: Int) async throws {
+        try await withNode(machine: "queue", cluster: "jobs", { $0.leads(queue(count, bytes: 1)) }) { endpoint, _ in
+            let ran = await flotilla(["queue", "dead", "--cluster", "jobs", "--endpoints", endpoint])
+            #expect(ran.exitCode == 0 && ran.output.split(separator: "\n").count == 1_000)
+            #expect(ran.errors.contains("increase --count") == (count > 1_000))
+        }
+    }
+
     @Test(arguments: [(3, 600_000), (1_200, 1)])
     func `all dead letters are listed, however long and many they are`(count: Int, bytes: Int) async throws {
         try await withNode(machine: "queue", cluster: "jobs", { $0.leads(queue(count, bytes: bytes)) }) { endpoint, _ in

@@ -71,14 +71,19 @@ extension GlobalOptions {
     ) async throws {
         try await withClient(context) { client in
             let queue = try await cluster(client, "queue", of: Queue.self)
-            var (last, left) = (UInt64(0), count)
-            while left > 0, case .messages(let messages) = try await queue.query(query(last, left)),
+            var (last, left) = (UInt64(0), Int(count))
+            // One additional message shows whether the list is complete.
+            while case .messages(let messages) = try await queue.query(query(last, UInt32(clamping: left + 1))),
                 let end = messages.last
             {
-                for message in messages { try context.show(message, as: output) }
+                for message in messages.prefix(left) { try context.show(message, as: output) }
                 try context.output.check()
+                guard messages.count <= left else {
+                    return context.errors.line(
+                        "the list is limited to \(count); increase --count to print more messages")
+                }
                 last = end.id
-                left -= min(left, UInt32(clamping: messages.count))
+                left -= messages.count
             }
         }
     }
