@@ -132,6 +132,17 @@ enum Programs {
         }
     }
 
+    static func postpone(_ job: QueueJob) async throws {
+        try await job.giveBack(after: .seconds(30))
+    }
+
+    static func requeue(in mails: ClusterClient<Queue>) async throws {
+        for try await letter in mails.deadLetters() {
+            print(letter.id, letter.deliveries, letter.string)
+            try await mails.requeueDeadLetters([letter.id])
+        }
+    }
+
     // MARK: docs/build/messages.md
 
     static func watch(_ banner: ClusterClient<Banner>) async throws {

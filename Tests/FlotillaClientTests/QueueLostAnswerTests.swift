@@ -16,6 +16,7 @@ import Testing
     private static let subscribe: UInt8 = 2
     private static let unsubscribe: UInt8 = 3
     private static let giveBack: UInt8 = 5
+    private static let giveBackLater: UInt8 = 12
 
     /// Commands time out soon, and before the client looks for another leader.
     private static func isSoonGivenUp(_ configuration: inout ClientConfiguration) {
@@ -144,6 +145,32 @@ import Testing
             await bench.nodes[0].broadcast(deliveries(2, in: bench))
             #expect(try await next(second)?.count == 2)
             withExtendedLifetime((first, second)) {}
+        }
+    }
+
+    /// A leader of an earlier release answers `malformed`, and a current leader answers `unsupported`.
+    @Test(arguments: [FlotillaError.Code.malformed, .unsupported])
+    func `a chosen delay is refused until the version is raised`(refusal: FlotillaError.Code) async throws {
+        let refusals = Counted(1)
+        try await Bench.with { cluster in
+            let leads = cluster.leads(Queue())
+            return [
+                { received in
+                    guard let item = received.commands.first, item.kind == Self.giveBackLater else {
+                        return leads(received)
+                    }
+                    if refusals.takeOne() { return [cluster.rejections([item], refusal, from: cluster.nodes[0])] }
+                    var reply = ByteBuffer()
+                    Queue.Reply.done(count: 1).encode(into: &reply)
+                    return [cluster.results([(item.correlation, 9, reply)], from: cluster.nodes[0])]
+                }
+            ]
+        } _: { bench in
+            let worker = try await bench.client.cluster(bench.cluster.name, of: Queue.self).consume(prefetch: 1)
+            await bench.nodes[0].broadcast(deliveries(1, in: bench))
+            #expect(try await next(worker)?.id == 1)
+            #expect(await code { _ = try await worker.giveBack([1], after: .seconds(1)) } == .unsupported)
+            #expect(try await worker.giveBack([1], after: .seconds(1)) == 1)
         }
     }
 

@@ -31,7 +31,7 @@ import Testing
             _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
             let taken = try #require(try await next(first, within: .seconds(10)))
             let busy = LateExecutor()
-            let giving = Task(executorPreference: busy) { try await first.giveBack([taken.id]) }
+            let giving = Task(executorPreference: busy) { try await first.giveBack([taken.id], after: .zero) }
             #expect(try await next(second, within: .seconds(10))?.count == 2)
             #expect(try await giving.value == 1)
             try await second.stop()

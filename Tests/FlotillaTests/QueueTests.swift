@@ -35,7 +35,7 @@ import Testing
             for try await job in queue.jobs(prefetch: 1) {
                 seen.append(job.deliveries)
                 #expect(try job.json([String: String].self) == ["to": "anna"])
-                if seen.count < 3 { #expect(try await job.giveBack()) } else { break }
+                if seen.count < 3 { #expect(try await job.giveBack(after: .zero)) } else { break }
             }
             #expect(seen == [1, 2, 3])
             for try await job in queue.jobs() {

@@ -4,15 +4,14 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient where Machine == Queue {
-    /// Adds a message.
+    /// Adds a message to the queue.
     ///
     /// - Parameters:
-    ///   - message: text, which is stored as UTF-8, or bytes.
-    ///   - key: has the queue take the message once, however often it is added: one whose key is among the latest 16,384 is there
-    ///     already. Up to 255 bytes.
-    ///   - timeout: bounds the whole call.
-    /// - Returns: whether it was added; `false` where one with the same key was before.
-    /// - Throws: `FlotillaError` with `busy` when the queue is full; otherwise as `process(_:timeout:)`.
+    ///   - message: Bytes, or text that is stored as UTF-8.
+    ///   - key: A deduplication key of up to 255 bytes. The queue remembers the last 16,384 keys.
+    ///   - timeout: The time limit for the call, or `nil` for the client's default.
+    /// - Returns: `false` if the message was not added because its key is a duplicate.
+    /// - Throws: `FlotillaError` with `busy` if the queue is full. Otherwise, the errors of `process(_:timeout:)`.
     @discardableResult
     public func enqueue(
         _ message: some ByteConvertible, key: (any ByteConvertible)? = nil, timeout: Duration? = nil
@@ -21,25 +20,24 @@ extension ClusterClient where Machine == Queue {
         return try isNew(try await observed(as: "enqueue").process(command, timeout: timeout).reply)
     }
 
-    /// Adds a message that nobody gets before `delay` is over. It counts for the queue's limits from the beginning.
+    /// Adds a message that the queue delivers after a delay.
+    ///
+    /// The message counts towards the queue's limits during the delay.
     ///
     /// - Parameters:
-    ///   - message: text, which is stored as UTF-8, or bytes.
-    ///   - delay: measured by the cluster's own clock, in whole milliseconds.
-    ///   - key: as in `enqueue(_:key:timeout:)`.
-    ///   - timeout: bounds the whole call.
-    /// - Returns: whether it was added, as `enqueue(_:key:timeout:)`.
-    /// - Throws: `FlotillaError` with `unsupported` while not all nodes with a member have this release; otherwise as
+    ///   - message: Bytes, or text that is stored as UTF-8.
+    ///   - key: A deduplication key of up to 255 bytes. The queue remembers the last 16,384 keys.
+    ///   - delay: The minimum time until the delivery, measured by the cluster's clock.
+    ///   - timeout: The time limit for the call, or `nil` for the client's default.
+    /// - Returns: `false` if the message was not added because its key is a duplicate.
+    /// - Throws: `FlotillaError` with `unsupported` if the queue runs state machine version 0. Otherwise, the errors of
     ///   `enqueue(_:key:timeout:)`.
     @discardableResult
     public func enqueue(
         _ message: some ByteConvertible, key: (any ByteConvertible)? = nil, delay: Duration, timeout: Duration? = nil
     ) async throws -> Bool {
-        // Ten thousand years are as good as more.
-        let (seconds, attoseconds) = min(max(delay, .zero), .seconds(315_360_000_000)).components
-        let milliseconds = UInt64(seconds * 1_000 + attoseconds / 1_000_000_000_000_000)
         let command = Queue.Command.enqueueLater(
-            message.byteBuffer, key: key?.byteBuffer, milliseconds: milliseconds)
+            message.byteBuffer, key: key?.byteBuffer, milliseconds: Queue.milliseconds(of: delay))
         return try isNew(try await observed(as: "enqueue").processNew(command, timeout: timeout))
     }
 
@@ -51,9 +49,10 @@ extension ClusterClient where Machine == Queue {
         }
     }
 
-    /// Adds a message as JSON.
+    /// Encodes a value as JSON and adds it to the queue.
     ///
-    /// - Throws: as `enqueue(_:key:timeout:)`; `EncodingError` when the message can't be JSON.
+    /// - Returns: `false` if the message was not added because its key is a duplicate.
+    /// - Throws: `EncodingError`, or the errors of `enqueue(_:key:timeout:)`.
     @discardableResult
     public func enqueue(
         json message: some Encodable, key: (any ByteConvertible)? = nil, timeout: Duration? = nil
@@ -61,9 +60,10 @@ extension ClusterClient where Machine == Queue {
         try await enqueue(ByteBuffer(json: message), key: key, timeout: timeout)
     }
 
-    /// Adds a message as JSON that nobody gets before `delay` is over.
+    /// Encodes a value as JSON and adds it to the queue, which delivers it after a delay.
     ///
-    /// - Throws: as `enqueue(_:key:delay:timeout:)`; `EncodingError` when the message can't be JSON.
+    /// - Returns: `false` if the message was not added because its key is a duplicate.
+    /// - Throws: `EncodingError`, or the errors of `enqueue(_:key:delay:timeout:)`.
     @discardableResult
     public func enqueue(
         json message: some Encodable, key: (any ByteConvertible)? = nil, delay: Duration, timeout: Duration? = nil
@@ -71,7 +71,7 @@ extension ClusterClient where Machine == Queue {
         try await enqueue(ByteBuffer(json: message), key: key, delay: delay, timeout: timeout)
     }
 
-    /// Takes messages, one after the other, for as long as the loop over them goes on.
+    /// Returns the sequence of jobs for a worker.
     ///
     /// ```swift
     /// for try await mail in mails.jobs(prefetch: 4) {
@@ -80,10 +80,10 @@ extension ClusterClient where Machine == Queue {
     /// }
     /// ```
     ///
-    /// What was not settled when the loop is left goes to others. So does what a process had that has died, once its session has
-    /// ended; a message may therefore come to somebody who did not see the end of what another did with it.
+    /// The queue redelivers unsettled jobs when the loop exits or the client's session expires, so make jobs
+    /// idempotent.
     ///
-    /// - Parameter prefetch: how many messages the client may have that are not settled, 1 to 4,096. All loops of one client over
-    ///   the same queue share them; what the last of them says counts.
+    /// - Parameter prefetch: The maximum number of unsettled messages that the client holds, from 1 to 4,096. All loops
+    ///   of one client over the same queue share the most recent value.
     public func jobs(prefetch: Int = 4) -> QueueJobs { QueueJobs(queue: self, prefetch: prefetch) }
 }

@@ -3,9 +3,9 @@ import FlotillaMachines
 import FlotillaWire
 
 extension ClusterClient where Machine == Queue {
-    /// The limits of the queue.
+    /// Returns the current limits of the queue.
     ///
-    /// - Throws: `FlotillaError` with `unsupported` from a node of the first release; otherwise as
+    /// - Throws: `FlotillaError` with `unsupported` if the leader runs release 0.1. Otherwise, the errors of
     ///   `query(_:consistency:timeout:)`.
     public func limits(timeout: Duration? = nil) async throws -> Queue.Settings {
         let answer = try await observed(as: "limits").query(.status, timeout: timeout)
@@ -16,16 +16,18 @@ extension ClusterClient where Machine == Queue {
         return limits
     }
 
-    /// Changes limits of the queue while it runs. What is `nil` stays.
+    /// Changes the limits of a running queue.
+    ///
+    /// A `nil` argument leaves that limit unchanged. Lowering a limit deletes no messages.
     ///
     /// - Parameters:
-    ///   - deliveriesMax: how often a message is delivered before it becomes a dead letter. Counts for a message when it
-    ///     comes back.
-    ///   - messagesMax: the most messages, including dead letters. None are removed if there are more.
-    ///   - bytesMax: the most bytes of all messages. Again, none are removed.
-    ///   - timeout: bounds the whole call.
-    /// - Throws: `FlotillaError` with `invalidArgument` for a limit that can't be; `unsupported` while not all nodes with a
-    ///   member have this release; otherwise as `process(_:timeout:)`.
+    ///   - deliveriesMax: The number of deliveries after which a message becomes a dead letter. It is checked when a
+    ///     message returns to the queue.
+    ///   - messagesMax: The maximum number of messages, including delayed messages and dead letters.
+    ///   - bytesMax: The maximum total size of all messages in bytes.
+    ///   - timeout: The time limit for the call, or `nil` for the client's default.
+    /// - Throws: `FlotillaError` with `invalidArgument` if a limit is out of range, or with `unsupported` if the queue
+    ///   runs state machine version 0. Otherwise, the errors of `process(_:timeout:)`.
     public func changeLimits(
         deliveriesMax: Int? = nil, messagesMax: Int? = nil, bytesMax: Int? = nil, timeout: Duration? = nil
     ) async throws {
@@ -37,6 +39,6 @@ extension ClusterClient where Machine == Queue {
         guard changes.arePossible else {
             throw FlotillaError(.invalidArgument, "the queue's message or byte limit is too large")
         }
-        _ = try await observed(as: "changeLimits").processNew(.changeLimits(changes), timeout: timeout)
+        _ = try await observed(as: "changeLimits").processNew(Queue.Command.changeLimits(changes), timeout: timeout)
     }
 }

@@ -4,12 +4,12 @@ import FlotillaWire
 import NIOCore
 import ServiceLifecycle
 
-/// The messages of a queue, for whoever works on them.
+/// The sequence of jobs that a worker receives from a queue, as returned by `jobs(prefetch:)`.
 public struct QueueJobs: AsyncSequence, Sendable {
     let queue: ClusterClient<Queue>
     let prefetch: Int
 
-    /// Hands out the messages. When it is gone, what was not settled goes to others.
+    /// An iterator over jobs. When the iterator is released, the queue redelivers its unsettled jobs.
     public struct Iterator: AsyncIteratorProtocol {
         /// A loop over messages, as long as its iterator is there. Jobs that outlive the loop don't hold it.
         private final class Loop: Sendable {
@@ -27,10 +27,11 @@ public struct QueueJobs: AsyncSequence, Sendable {
             prefetch = jobs.prefetch
         }
 
-        /// The next message; `nil` when the client was shut down, the task is cancelled, or its service shuts down
-        /// gracefully.
+        /// Waits for the next job.
         ///
-        /// - Throws: `FlotillaError` when the queue can't be reached at first, or is gone.
+        /// - Returns: The job, or `nil` after a client shutdown, a task cancellation or a graceful shutdown.
+        /// - Throws: `FlotillaError` if `prefetch` is out of range, if the queue is unreachable at the first call, or
+        ///   if the queue is deleted.
         public mutating func next() async throws -> QueueJob? {
             guard !Task.isShuttingDownGracefully else { return nil }
             do {
@@ -56,16 +57,17 @@ public struct QueueJobs: AsyncSequence, Sendable {
         }
     }
 
+    /// Returns an iterator, which subscribes to the queue when the first job is requested.
     public func makeAsyncIterator() -> Iterator { Iterator(self) }
 }
 
-/// A message of a queue that this client has, until it is settled, given back or rejected.
+/// A message that a worker holds until the worker settles it, gives it back or rejects it.
 public struct QueueJob: ByteContent, Sendable {
-    /// The message's number.
+    /// The message's ID, which is the same for every delivery.
     public let id: UInt64
-    /// How often it has been delivered, this time included: more than once where somebody has not finished it.
+    /// The number of deliveries, including this delivery and any that a client only prefetched.
     public let deliveries: Int
-    /// The message.
+    /// The message body.
     public let content: ByteBuffer
     private let consumer: QueueConsumer
 
@@ -76,25 +78,43 @@ public struct QueueJob: ByteContent, Sendable {
         self.consumer = consumer
     }
 
-    /// Removes the message for good: it is done.
+    /// Acknowledges the message and deletes it.
     ///
-    /// - Returns: whether it was still this client's; `false` where it has gone to others, who may do it again.
-    /// - Throws: as `process(_:timeout:)`.
+    /// - Returns: `false` if the queue has reassigned the message, or if the message is already deleted or a dead
+    ///   letter.
+    /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
     public func settle() async throws -> Bool { try await consumer.settle([id]) > 0 }
 
-    /// Gives the message back, for others or for a later try. After so many deliveries as the queue allows it becomes a dead
-    /// letter.
+    /// Returns the message to the queue, which redelivers it with exponential backoff.
     ///
-    /// - Returns: whether it was still this client's.
-    /// - Throws: as `process(_:timeout:)`.
+    /// The delay is 1 second after the first delivery, and doubles with each delivery up to 5 minutes. A message that
+    /// has reached the delivery limit becomes a dead letter instead. A queue that runs a state machine version below 3
+    /// redelivers immediately.
+    ///
+    /// - Returns: `false` if the worker no longer holds the message.
+    /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
     public func giveBack() async throws -> Bool { try await consumer.giveBack([id]) > 0 }
 
-    /// Makes the message a dead letter, which is kept for people to look at.
+    /// Returns the message to the queue, which redelivers it after the given delay.
     ///
-    /// - Returns: whether it was still this client's.
-    /// - Throws: as `process(_:timeout:)`.
+    /// A message that has reached the delivery limit becomes a dead letter instead.
+    ///
+    /// - Parameter delay: The minimum time until the redelivery. Zero or a negative delay redelivers immediately.
+    /// - Returns: `false` if the worker no longer holds the message.
+    /// - Throws: `FlotillaError` with `unsupported` if the delay is positive and the queue runs a state machine version
+    ///   below 3. Nothing is given back in that case. Otherwise, the errors of `ClusterClient.process(_:timeout:)`.
+    @discardableResult
+    public func giveBack(after delay: Duration) async throws -> Bool {
+        try await consumer.giveBack([id], after: delay) > 0
+    }
+
+    /// Makes the message a dead letter, which the queue keeps but no longer delivers.
+    ///
+    /// - Returns: `false` if the queue has reassigned the message, or if the message is already deleted or a dead
+    ///   letter.
+    /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
     public func reject() async throws -> Bool { try await consumer.reject([id]) > 0 }
 }

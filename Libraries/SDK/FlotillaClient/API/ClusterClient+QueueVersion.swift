@@ -3,23 +3,26 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient where Machine == Queue {
-    /// Has the queue apply a command that came with version 1 of the machine.
+    /// Sends a `Queue.Command` or a `Queue.Retry` that earlier versions of the state machine may reject.
     ///
-    /// - Throws: `FlotillaError` with `unsupported` if the cluster runs version 0; otherwise as `process(_:timeout:)`.
-    package func processNew(_ command: Queue.Command, timeout: Duration? = nil) async throws -> Queue.Reply {
-        do { return try await process(command, timeout: timeout).reply } catch let error as FlotillaError {
-            // Leaders of the first release say the same about commands that no version can read.
+    /// - Throws: `FlotillaError` with `unsupported` if the cluster's version lacks the command; otherwise as
+    ///   `process(_:timeout:)`.
+    package func processNew(_ command: some WireCodable, timeout: Duration? = nil) async throws -> Queue.Reply {
+        do {
+            return try await process(item: item { command.encode(into: &$0) }, timeout: timeout).reply
+        } catch let error as FlotillaError {
+            // A leader of an earlier release cannot distinguish a new command from a malformed command.
             guard error.code == .malformed, command.isReadable else { throw error }
             throw FlotillaError(
                 .unsupported,
-                "the queue \(name) runs an earlier version, which can't do that: it can once the nodes of all its members "
-                    + "have this release")
+                "the queue \(name) runs an earlier version, which does not support this command: upgrade the nodes of "
+                    + "all its members, and finish the upgrade")
         }
     }
 }
 
-extension Queue.Command {
-    /// Whether this release can read the command. Why it can't does not matter here: the leader's error says it.
+extension WireCodable {
+    /// Whether this release can decode the command. The reason for a failure is already in the leader's error.
     fileprivate var isReadable: Bool {
         var bytes = ByteBuffer()
         encode(into: &bytes)

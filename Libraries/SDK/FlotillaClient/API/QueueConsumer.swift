@@ -2,7 +2,7 @@ import FlotillaMachines
 import FlotillaWire
 import Synchronization
 
-/// Receives the messages of a queue, one after the other.
+/// A sequence of a queue's messages, with methods that acknowledge messages in batches.
 ///
 /// ```swift
 /// let consumer = try await jobs.consume(prefetch: 10)
@@ -12,14 +12,12 @@ import Synchronization
 /// }
 /// ```
 ///
-/// A message that was received must be settled, rejected or given back. The queue delivers it to another consumer if
-/// this one stops or is released, if the client is shut down, or if its session ends because it was cut off for too
-/// long. So a message can be processed twice. `Delivery.count` says how often the queue has sent it, including to
-/// consumers whose client had it waiting because of a high `prefetch`. These deliveries don't bring it closer to becoming
-/// a dead letter.
+/// Settle, reject or give back every message that you receive. The queue immediately redelivers the remaining messages
+/// when the consumer stops or is released, when the client shuts down, or when the client's session expires. A message
+/// can therefore be processed twice.
 ///
-/// The consumer goes on after changes of leader, connection and session. The consumers of one client share its
-/// messages: each message goes to one of them.
+/// A consumer continues after a change of leader, connection or session. The consumers of one client share the client's
+/// messages, and each message goes to one consumer.
 public struct QueueConsumer: AsyncSequence, Sendable {
     let queue: ClusterClient<Queue>
     fileprivate let registration: Registration
@@ -38,6 +36,7 @@ public struct QueueConsumer: AsyncSequence, Sendable {
         deinit { subscription.removeConsumer(number) }
     }
 
+    /// An iterator over the consumer's messages.
     public struct Iterator: AsyncIteratorProtocol {
         fileprivate let registration: Registration
 
@@ -50,21 +49,43 @@ public struct QueueConsumer: AsyncSequence, Sendable {
         }
     }
 
+    /// Returns an iterator. Each message goes to only one iterator.
     public func makeAsyncIterator() -> Iterator { Iterator(registration: registration) }
 
-    /// Removes messages from the queue for good: those that this client holds, and those that no consumer holds.
+    /// Acknowledges and deletes up to 4,096 messages that this client holds, or that no consumer holds.
     ///
-    /// - Returns: how many messages were removed.
-    /// - Throws: as `ClusterClient.process(_:timeout:)`.
+    /// - Returns: The number of deleted messages.
+    /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
-    public func settle(_ ids: [UInt64]) async throws -> Int { try await send(.settle(ids), about: ids) }
+    public func settle(_ ids: [UInt64]) async throws -> Int { try await send(Queue.Command.settle(ids), about: ids) }
 
-    /// Gives messages back to the queue, which delivers them again, to any consumer.
+    /// Returns up to 4,096 messages to the queue, which redelivers them with exponential backoff.
     ///
-    /// - Returns: how many messages were given back.
-    /// - Throws: as `ClusterClient.process(_:timeout:)`.
+    /// The delay is 1 second after the first delivery, and doubles with each delivery up to 5 minutes. A message that
+    /// has reached the delivery limit becomes a dead letter instead. A queue that runs a state machine version below 3
+    /// redelivers immediately.
+    ///
+    /// - Returns: The number of messages that were given back. Messages that this consumer does not hold are not
+    ///   counted.
+    /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
-    public func giveBack(_ ids: [UInt64]) async throws -> Int { try await handBack(ids, by: Queue.Command.giveBack) }
+    public func giveBack(_ ids: [UInt64]) async throws -> Int { try await retry(ids, after: .backoff) }
+
+    /// Returns messages to the queue, which redelivers them after the given delay.
+    ///
+    /// A message that has reached the delivery limit becomes a dead letter instead.
+    ///
+    /// - Parameters:
+    ///   - ids: The IDs of up to 4,096 messages.
+    ///   - delay: The minimum time until the redelivery. Zero or a negative delay redelivers immediately.
+    /// - Returns: The number of messages that were given back.
+    /// - Throws: `FlotillaError` with `unsupported` if the delay is positive and the queue runs a state machine version
+    ///   below 3. Nothing is given back in that case. Otherwise, the errors of `ClusterClient.process(_:timeout:)`.
+    @discardableResult
+    public func giveBack(_ ids: [UInt64], after delay: Duration) async throws -> Int {
+        guard delay > .zero else { return try await handBack(ids, by: Queue.Command.giveBack) }
+        return try await retry(ids, after: .milliseconds(Queue.milliseconds(of: delay)))
+    }
 
     /// Turns messages into dead letters, which are not delivered any more.
     ///
@@ -73,10 +94,10 @@ public struct QueueConsumer: AsyncSequence, Sendable {
     @discardableResult
     public func reject(_ ids: [UInt64]) async throws -> Int { try await handBack(ids, by: Queue.Command.reject) }
 
-    /// Stops this consumer, and returns once the queue knows. Its unsettled messages go to other consumers.
+    /// Stops this consumer, and waits until the queue has taken back its unsettled messages.
     ///
-    /// - Throws: the reason if the queue could not be told yet. The client repeats that until it succeeds or is shut
-    ///   down.
+    /// - Throws: `FlotillaError` if the queue could not be informed. After a temporary failure, the client keeps
+    ///   retrying in the background.
     public func stop() async throws {
         registration.subscription.removeConsumer(registration.number)
         try await registration.subscription.waitUntilSent()
@@ -92,9 +113,17 @@ public struct QueueConsumer: AsyncSequence, Sendable {
     /// Stops this consumer, and does not wait until the queue knows.
     package func leave() { registration.subscription.removeConsumer(registration.number) }
 
+    /// Gives back only messages that this consumer has received, so that a prefetched message is never delayed.
+    private func retry(_ ids: [UInt64], after delay: Queue.Retry.Delay) async throws -> Int {
+        let received = registration.subscription.state.withLock { state in
+            ids.filter { state.messages.isAssigned($0, to: registration.number) }
+        }
+        return try await handBack(received) { Queue.Retry($0, after: delay) }
+    }
+
     /// Sends a command about those messages that this consumer still holds. After a disconnect, the queue may have
     /// given some to another consumer of this client, which keeps them.
-    private func handBack(_ ids: [UInt64], by command: ([UInt64]) -> Queue.Command) async throws -> Int {
+    private func handBack(_ ids: [UInt64], by command: ([UInt64]) -> some WireCodable) async throws -> Int {
         let own = registration.subscription.state.withLock {
             $0.messages.beginRelease(of: ids, by: registration.number)
         }
@@ -102,10 +131,10 @@ public struct QueueConsumer: AsyncSequence, Sendable {
         return try await send(command(own), about: own)
     }
 
-    private func send(_ command: Queue.Command, about ids: [UInt64]) async throws -> Int {
+    private func send(_ command: some WireCodable, about ids: [UInt64]) async throws -> Int {
         // The queue may deliver a message again before its answer comes. That delivery must not be released.
         let deliveries = registration.subscription.state.withLock { $0.messages.deliveries(of: ids) }
-        guard case .done(let count) = try await queue.process(command).reply else {
+        guard case .done(let count) = try await queue.processNew(command) else {
             throw FlotillaError(.sessionExpired, "the queue does not know the consumer's session")
         }
         registration.subscription.state.withLock { $0.messages.release(deliveries) }

@@ -41,7 +41,7 @@ struct QueueCommand: ParsableCommand {
                 let queue = try await global.cluster(client, "queue", of: Queue.self)
                 guard let delay else { return try await queue.process(.enqueue(body, key: key)).reply }
                 return try await queue.processNew(
-                    .enqueueLater(body, key: key, milliseconds: UInt64((delay * 1_000).rounded(.up))))
+                    Queue.Command.enqueueLater(body, key: key, milliseconds: UInt64((delay * 1_000).rounded(.up))))
             }
             guard case .enqueued(let id, let isNew) = reply else {
                 throw ControlFailure(ControlFailure.refused, "the queue \(global.cluster) is full", code: .queueFull)
