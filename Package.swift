@@ -138,8 +138,7 @@ let libraries: [Target] = [
         "FlotillaClient", in: "SDK",
         [
             "FlotillaDNS", "FlotillaSecurity", "FlotillaWire", "FlotillaMachine", "FlotillaMachines", nioCore,
-            nioPosix,
-            deque, logging,
+            nioPosix, deque, logging, lifecycle,
         ], settings: hot),
     library(
         "FlotillaStore", in: "SDK",
