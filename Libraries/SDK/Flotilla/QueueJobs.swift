@@ -36,10 +36,8 @@ public struct QueueJobs: AsyncSequence, Sendable {
             guard !Task.isShuttingDownGracefully else { return nil }
             do {
                 guard let loop = try await begun() else { return nil }
-                return try await cancelWhenGracefulShutdown {
-                    var deliveries = loop.consumer.makeAsyncIterator()
-                    return try await deliveries.next().map { QueueJob($0, of: loop.consumer) }
-                }
+                var deliveries = loop.consumer.makeAsyncIterator()
+                return try await deliveries.next().map { QueueJob($0, of: loop.consumer) }
             } catch is CancellationError { return nil }
         }
 

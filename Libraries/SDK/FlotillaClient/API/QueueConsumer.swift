@@ -40,8 +40,10 @@ public struct QueueConsumer: AsyncSequence, Sendable {
     public struct Iterator: AsyncIteratorProtocol {
         fileprivate let registration: Registration
 
-        /// Waits for the next message. Returns `nil` if the consumer has stopped, the client was shut down, or the task
-        /// is cancelled.
+        /// Waits for the next message.
+        ///
+        /// Returns `nil` if the consumer has stopped, the client was shut down, the task is cancelled, or a graceful
+        /// shutdown has begun.
         ///
         /// - Throws: `FlotillaError` if the queue was deleted.
         public mutating func next() async throws -> Queue.Delivery? {

@@ -1,6 +1,7 @@
 import DequeModule
 import FlotillaMachines
 import FlotillaWire
+import ServiceLifecycle
 import Synchronization
 
 /// The subscription that all consumers of a client share for one queue.
@@ -173,13 +174,14 @@ final class QueueSubscription: Sendable {
     }
 
     /// Waits for the next message of a consumer. Returns `nil` if the consumer has stopped, the client was shut down,
-    /// or the task is cancelled.
+    /// the task is cancelled, or a graceful shutdown has begun.
     func next(for consumer: UInt64) async throws -> Queue.Delivery? {
+        guard !Task.isShuttingDownGracefully else { return nil }
         let number = state.withLock { state in
             state.lastNumber += 1
             return state.lastNumber
         }
-        return try await withTaskCancellationHandler {
+        return try await withTaskCancellationOrGracefulShutdownHandler {
             try await withCheckedThrowingContinuation { continuation in
                 let end = state.withLock { state -> Result<Void, FlotillaError>? in
                     if let end = state.end { return end }
@@ -190,15 +192,22 @@ final class QueueSubscription: Sendable {
                 switch end {
                 case .success?: continuation.resume(returning: nil)
                 case .failure(let error)?: continuation.resume(throwing: error)
-                case nil: deliver()
+                // The shutdown handler may have run before the waiter was added. This check must be outside the lock,
+                // because the handler is called with the lock that the check takes.
+                case nil: if Task.isShuttingDownGracefully { endWait(number) } else { deliver() }
                 }
             }
-        } onCancel: {
-            let waiter = state.withLock { state in
-                state.waiting.firstIndex { $0.number == number }.map { state.waiting.remove(at: $0) }
-            }
-            waiter?.continuation.resume(returning: nil)
+        } onCancelOrGracefulShutdown: {
+            self.endWait(number)
         }
+    }
+
+    /// Resumes a waiter without a message, unless the waiter was already resumed.
+    private func endWait(_ number: UInt64) {
+        let waiter = state.withLock { state in
+            state.waiting.firstIndex { $0.number == number }.map { state.waiting.remove(at: $0) }
+        }
+        waiter?.continuation.resume(returning: nil)
     }
 }
 
