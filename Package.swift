@@ -151,13 +151,13 @@ let libraries: [Target] = [
         "Flotilla", in: "SDK",
         [
             "FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", nioCore, lifecycle, metrics,
-            tracing,
+            logging, tracing,
         ]),
     library(
         "FlotillaEmbedded", in: "SDK",
         [
             "Flotilla", "FlotillaClient", "FlotillaText", "FlotillaNode", "FlotillaMachine", "FlotillaMachines",
-            "FlotillaWire", nioCore, logging, lifecycle, metrics,
+            "FlotillaStorage", "FlotillaWire", nioCore, logging, lifecycle, metrics,
         ]),
     // `Data`, `Date` and `UUID` as commands, replies and queries. Among the libraries, only the kits may depend on it.
     library("FlotillaFoundation", in: "StateMachines", ["FlotillaCoding", "FlotillaWire"]),
