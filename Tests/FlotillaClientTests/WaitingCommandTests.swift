@@ -59,7 +59,7 @@ import Testing
     }
 
     @Test func `a submitter of a pipeline that is cancelled lets the next one in`() async throws {
-        let gate = PipelineGate<Adder>(countLimit: 10, byteLimit: 100)
+        let gate = PipelineGate<Adder>(countLimit: 10, byteLimit: 100, shutdownLimit: .seconds(5))
         try await gate.acquire(1, bytes: 60)
         let executor = InOrder()
         let long = Task(executorPreference: executor) { try await gate.acquire(2, bytes: 60) }

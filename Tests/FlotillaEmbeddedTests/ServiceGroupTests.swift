@@ -72,6 +72,66 @@ import Testing
         try await running.value
     }
 
+    private struct Worker: Service {
+        let work: @Sendable () async throws -> Void
+        func run() async throws { try await work() }
+    }
+
+    /// Runs a store and a worker, and shuts both down gracefully once the log contains a text.
+    private func shutDown(
+        _ store: StoreService, after text: String, _ work: @escaping @Sendable () async throws -> Void
+    ) async throws {
+        let group = ServiceGroup(services: [store, Worker(work: work)], logger: logger)
+        async let running: Void = group.run()
+        try await eventually(text) { log.contain(text) }
+        await group.triggerGracefulShutdown()
+        try await running
+    }
+
+    @Test func `a worker can be stopped before its store is ready`() async throws {
+        let store = try store(nodes: 2)
+        try await shutDown(store, after: "waiting for store") {
+            try await store.waitForLeader()
+            for try await mail in try await store.client.create("mails", of: Queue.self).jobs() {
+                try await mail.settle()
+            }
+            #expect(try await !store.waitUntilReady())
+        }
+        #expect(log.contain("cluster mails may not exist"))
+    }
+
+    @Test func `create reports its failure during a shutdown that interrupted no wait for readiness`() async throws {
+        let store = try store(nodes: 2)
+        try await shutDown(store, after: "waiting for store") {
+            try await gracefulShutdown()
+            await #expect(throws: FlotillaError.self) {
+                try await store.client.create("mails", of: Queue.self, timeout: .milliseconds(100))
+            }
+        }
+    }
+
+    @Test func `a loop over messages ends at a graceful shutdown`() async throws {
+        let store = try store()
+        try await shutDown(store, after: "reading messages") { [log] in
+            #expect(try await store.waitUntilReady())
+            let (_, messages) = try await store.keyValue.messages()
+            log.add("reading messages")
+            for try await _ in messages {}
+            #expect(Task.isShuttingDownGracefully && !Task.isCancelled)
+        }
+    }
+
+    @Test func `a start on a locked data directory is retryable`() async throws {
+        let (first, second) = (try store(), try store())
+        try await shutDown(first, after: "second start failed") { [log] in
+            try await first.waitUntilReady()
+            let error = await #expect(throws: (any Error).self) { try await second.run() }
+            #expect(!(error is FlotillaError) && (error as? any FlotillaFailure)?.isRetryable == true)
+            log.add("second start failed")
+            try await gracefulShutdown()
+        }
+    }
+
     /// Otherwise the queue would keep the message for a minute, until the lease of the old session ends.
     @Test func `what a stopped program has not settled is delivered after its restart`() async throws {
         for count in 1...2 as ClosedRange<UInt32> {

@@ -23,6 +23,30 @@ import Testing
         #expect(fate(FlotillaError.Code(rawValue: 9_999)) == .unknown, "a code of a later release")
     }
 
+    @Test func `every error type has a fate, and says whether a retry can help`() throws {
+        let (lease, forbidden) = (Tree.Lease(id: 1), FlotillaError(.forbidden, ""))
+        let cases: [((any Error)?, FlotillaError.Fate, Bool)] = [
+            (FlotillaError(.noLeader, ""), .notApplied, true),
+            (FlotillaError(.outcomeUnknown, ""), .unknown, true),
+            (FlotillaError(.replyGone, ""), .applied, false),
+            (FlotillaError(.init(rawValue: 9_999), ""), .unknown, false),
+            (FlotillaError.clientWasShutDown, .notApplied, false),
+            (LockLost(lock: "a", token: 1), .unknown, true),
+            (LockLost(lock: "a", token: 1, cause: forbidden), .unknown, false),
+            (LeaseLost(lease: lease), .unknown, true),
+            (LeaseLost(lease: lease, cause: forbidden), .unknown, false),
+            (WireError(.truncated, ""), .unknown, false),
+            (CancellationError(), .unknown, false),
+            (DecodingError.dataCorrupted(.init(codingPath: [], debugDescription: "")), .unknown, false),
+            (#expect(throws: EncodingError.self) { try ByteBuffer(json: Double.nan) }, .unknown, false),
+            (#expect(throws: NameError.self) { try ClusterName("") }, .notApplied, false),
+        ]
+        for (error, fate, isRetryable) in cases {
+            let failure = try #require(error as? any FlotillaFailure)
+            #expect(failure.fate == fate && failure.isRetryable == isRetryable, "\(failure)")
+        }
+    }
+
     /// A node that answers each command with bytes that are no reply.
     private func withBabbler(_ body: (FlotillaClient) async throws -> Void) async throws {
         let node = try await TestNode.start("n1")

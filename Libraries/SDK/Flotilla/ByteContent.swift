@@ -2,37 +2,39 @@ import FlotillaMachines
 import Foundation
 import NIOCore
 
-/// Something that was stored as bytes, and can be read as what it was before.
+/// A stored value that you can read as text, data or JSON.
 public protocol ByteContent {
-    /// The bytes.
+    /// The stored bytes.
     var content: ByteBuffer { get }
 }
 
 extension ByteContent {
-    /// The bytes as text; what is no UTF-8 shows as replacement characters.
+    /// The bytes as text. Invalid UTF-8 is replaced with U+FFFD.
     public var string: String { String(buffer: content) }
 
     /// The bytes as `Data`.
     public var data: Data { Data(content.readableBytesView) }
 
-    /// Reads the bytes as JSON.
+    /// Decodes the bytes as JSON.
     ///
-    /// - Throws: `DecodingError` when they are none, or none of this type.
+    /// - Throws: `DecodingError` if the bytes are not valid JSON for the type.
     public func json<Value: Decodable>(_ type: Value.Type = Value.self) throws -> Value {
         try JSONDecoder().decode(type, from: data)
     }
 }
 
 extension KeyValue.Item: ByteContent {
+    /// The item's value.
     public var content: ByteBuffer { value }
 }
 
 extension Tree.Item: ByteContent {
+    /// The item's value.
     public var content: ByteBuffer { value }
 }
 
 extension KeyValue.Key {
-    /// The key as text; what is no UTF-8 shows as replacement characters.
+    /// The key as text. Invalid UTF-8 is replaced with U+FFFD.
     public var string: String { String(decoding: bytes, as: UTF8.self) }
 }
 

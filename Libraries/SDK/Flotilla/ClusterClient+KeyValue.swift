@@ -3,13 +3,13 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Keys and values. All of these throw `FlotillaError`, whose `fate` says what became of a change, and take a `timeout` that
-/// bounds the whole call; `nil` stands for the client's own.
+/// Calls of a key-value store. A `timeout` of `nil` means the client's timeout.
 extension ClusterClient where Machine == KeyValue {
     /// Stores a value under a key.
     ///
-    /// - Returns: the index of the log at which it was stored.
-    /// - Throws: `FlotillaError` with `invalidArgument` when the key is empty or too long; otherwise as `process(_:timeout:)`.
+    /// - Returns: The Raft log index of the write.
+    /// - Throws: `FlotillaError`, whose `fate` says whether the command was applied. The code is `invalidArgument` if
+    ///   the key is empty or too long.
     @discardableResult
     public func put(
         _ key: some ByteConvertible, _ value: some ByteConvertible, timeout: Duration? = nil
@@ -19,7 +19,9 @@ extension ClusterClient where Machine == KeyValue {
 
     /// Stores a value as JSON under a key.
     ///
-    /// - Throws: as `put(_:_:timeout:)`; `EncodingError` when the value can't be JSON.
+    /// - Returns: The Raft log index of the write.
+    /// - Throws: `EncodingError` if the value cannot be encoded, or `FlotillaError`, whose `fate` says whether the
+    ///   command was applied.
     @discardableResult
     public func put(
         _ key: some ByteConvertible, json value: some Encodable, timeout: Duration? = nil
@@ -27,15 +29,15 @@ extension ClusterClient where Machine == KeyValue {
         try await put(key, ByteBuffer(json: value), timeout: timeout)
     }
 
-    /// Stores a value under a key if nobody has changed it since it was read.
+    /// Stores a value only if the key has not changed since you read it.
     ///
     /// - Parameters:
-    ///   - key: the key.
-    ///   - value: the new value.
-    ///   - seen: what `get` gave; `nil` if the key was not there, and must still not be.
-    ///   - timeout: bounds the whole call.
-    /// - Returns: whether it was stored.
-    /// - Throws: as `put(_:_:timeout:)`.
+    ///   - key: The key to write.
+    ///   - value: The new value.
+    ///   - seen: The result of an earlier `get`, or `nil` to require that the key does not exist.
+    ///   - timeout: The time limit for the whole call, or `nil` for the client's timeout.
+    /// - Returns: Whether the value was stored.
+    /// - Throws: `FlotillaError`, whose `fate` says whether the command was applied.
     public func put(
         _ key: some ByteConvertible, _ value: some ByteConvertible, ifUnchanged seen: KeyValue.Item?,
         timeout: Duration? = nil
@@ -46,7 +48,8 @@ extension ClusterClient where Machine == KeyValue {
         return try await put(key, value.byteBuffer, ifIndex: seen?.index ?? .zero, timeout).reply == .stored
     }
 
-    /// Stores a value as JSON under a key if nobody has changed it since it was read.
+    /// Stores a value as JSON only if the key has not changed since you read it, and returns whether the value was
+    /// stored.
     public func put(
         _ key: some ByteConvertible, json value: some Encodable, ifUnchanged seen: KeyValue.Item?,
         timeout: Duration? = nil
@@ -54,12 +57,7 @@ extension ClusterClient where Machine == KeyValue {
         try await put(key, ByteBuffer(json: value), ifUnchanged: seen, timeout: timeout)
     }
 
-    /// The value of a key with the index at which it was stored; `nil` when there is none.
-    ///
-    /// - Parameters:
-    ///   - key: the key.
-    ///   - consistency: how fresh the answer must be.
-    ///   - timeout: bounds the whole call.
+    /// Returns the item of a key, or `nil` if the key does not exist. The read is linearizable by default.
     public func get(
         _ key: some ByteConvertible, consistency: QueryConsistency = .consistent, timeout: Duration? = nil
     ) async throws -> KeyValue.Item? {
@@ -69,10 +67,9 @@ extension ClusterClient where Machine == KeyValue {
         return item
     }
 
-    /// Removes a key.
+    /// Deletes a key, and returns whether the key existed.
     ///
-    /// - Returns: whether it was there.
-    /// - Throws: as `put(_:_:timeout:)`.
+    /// - Throws: `FlotillaError`, whose `fate` says whether the command was applied.
     @discardableResult
     public func delete(_ key: some ByteConvertible, timeout: Duration? = nil) async throws -> Bool {
         let result = try await observed(as: "delete").process(.delete(KeyValue.Key(of: key)), timeout: timeout)
@@ -80,15 +77,15 @@ extension ClusterClient where Machine == KeyValue {
         return result.reply == .deleted
     }
 
-    /// The keys that begin with a prefix, with their values, in the order of the keys' bytes.
+    /// Lists the items whose keys start with a prefix, in byte order.
     ///
-    /// They are read a page at a time. Each page is consistent in itself; what is changed meanwhile shows in the later ones.
+    /// The sequence fetches one page at a time. Each page is consistent, but the data can change between pages.
     ///
     /// - Parameters:
-    ///   - prefix: none gives all keys.
-    ///   - limit: how many at most.
-    ///   - consistency: how fresh each page must be.
-    ///   - timeout: bounds the reading of each page.
+    ///   - prefix: The prefix of the keys. An empty prefix matches all keys.
+    ///   - limit: The maximum number of items.
+    ///   - consistency: The consistency of each page.
+    ///   - timeout: The time limit for each page.
     public func list(
         prefix: some ByteConvertible = "", limit: Int? = nil, consistency: QueryConsistency = .consistent,
         timeout: Duration? = nil
@@ -98,19 +95,20 @@ extension ClusterClient where Machine == KeyValue {
             timeout: timeout)
     }
 
-    /// Reads a value, and stores what a closure makes of it. When somebody else has changed it in between, it is read again.
+    /// Atomically replaces a value with the result of a closure.
     ///
     /// ```swift
     /// let left = try await kv.update("stock") { item in String((Int(item?.string ?? "") ?? 10) - 1) }
     /// ```
     ///
     /// - Parameters:
-    ///   - key: the key.
-    ///   - timeout: bounds the whole call.
-    ///   - change: gets what is there, `nil` for nothing, and gives what is to be stored. It may be called several times.
-    /// - Returns: what was stored.
-    /// - Throws: what the closure throws; `FlotillaError` with `timeout` when others were always faster, and nothing was stored;
-    ///   otherwise as `put(_:_:timeout:)`.
+    ///   - key: The key to update.
+    ///   - timeout: The time limit for the whole call, or `nil` for the client's timeout.
+    ///   - change: Computes the new value from the current item, which is `nil` if the key does not exist. The closure
+    ///     runs again if the key changes between the read and the write.
+    /// - Returns: The stored value.
+    /// - Throws: The closure's error, or `FlotillaError`. If conflicts continue until the timeout, the code is
+    ///   `timeout` and nothing is stored.
     @discardableResult
     nonisolated(nonsending) public func update<Value: ByteConvertible>(
         _ key: some ByteConvertible, timeout: Duration? = nil, _ change: (KeyValue.Item?) throws -> Value

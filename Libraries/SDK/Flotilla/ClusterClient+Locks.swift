@@ -7,7 +7,7 @@ import Foundation
 @_documentation(visibility: internal)
 public typealias LockCluster = ClusterClient<Locks>
 
-/// Locks: each has one holder at a time, among all processes.
+/// Distributed locks, each of which has at most one holder across all processes.
 ///
 /// ```swift
 /// let locks = try await client.create("locks", of: Locks.self, lease: .seconds(10))
@@ -15,29 +15,35 @@ public typealias LockCluster = ClusterClient<Locks>
 ///     try await cleanUp()
 /// }
 /// ```
-///
-/// A lock stays with its holder for as long as the cluster hears of the holder's process. If that dies, the lock is free
-/// after the lease. If it is cut off, its work is cancelled a fifth of the lease before. But a process that was suspended
-/// may do something before it notices. Where that would do harm, pass the *token* to the resource, and have that reject
-/// older tokens.
-///
-/// A lock is not reentrant: a task that wants one which it holds waits for ever.
 extension ClusterClient where Machine == Locks {
-    /// Does something while nobody else has the lock.
+    /// Acquires a lock, runs a closure, and releases the lock after the closure has finished.
     ///
-    /// Those who wait get it in the order in which they came. If the lock is lost or the client is shut down, the task of
-    /// `work` is cancelled. The lock is not given back before `work` has ended.
+    /// Waiters acquire the lock in order of arrival. Locks are not reentrant. If the lock is lost or the client is shut
+    /// down, the closure is cancelled. A suspended process can act before it notices a loss, so protect external
+    /// resources with the ``FencingToken``.
+    ///
+    /// A graceful shutdown does not cancel the closure, but limits the wait for the lock to the client's timeout.
     ///
     /// - Parameters:
-    ///   - lock: its name, of 1 to 255 bytes. It need not be made before.
-    ///   - holder: what `holder(of:)` tells others, up to 128 bytes. By default the client's own node, or host and process
-    ///     number.
-    ///   - patience: how long to wait while others have it; `nil` for ever, and zero for not at all.
-    ///   - work: gets the token of the grant, which is higher than that of every earlier one.
-    /// - Returns: what `work` returns.
-    /// - Throws: what `work` throws; `LockLost` if the lock was lost before `work` had ended. `FlotillaError` if nothing was
-    ///   done: with `timeout` if others had the lock for too long, or with the reason why the cluster can't be asked.
+    ///   - lock: The lock's name, 1 to 255 bytes long. You do not need to create the lock.
+    ///   - holder: The name that `holder(of:)` reports, 1 to 128 bytes long. The default is the client's home node, or
+    ///     `host:pid`.
+    ///   - patience: How long to wait for other holders. `nil` waits indefinitely, and zero tries once.
+    ///   - work: The closure, which runs on the caller's actor and receives the fencing token.
+    /// - Returns: The closure's result.
+    /// - Throws: The closure's error, or ``LockLost``. If the lock is not acquired, `FlotillaError`, whose code is
+    ///   `timeout` only if the lock was taken, or `CancellationError` if cancellation or a graceful shutdown ended the
+    ///   wait.
     @discardableResult
+    nonisolated(nonsending) public func withLock<Value: Sendable>(
+        _ lock: String, as holder: String? = nil, waiting patience: Duration? = nil,
+        _ work: nonisolated(nonsending) (_ token: FencingToken) async throws -> Value
+    ) async throws -> Value {
+        try await lending(work, on: #isolation) { try await claim(lock, holder, patience).acquire().run($0) }
+    }
+
+    /// The form for a `@Sendable` closure, which earlier releases provided.
+    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func withLock<Value: Sendable>(
         _ lock: String, as holder: String? = nil, waiting patience: Duration? = nil,
         _ work: @escaping @Sendable (_ token: LogIndex) async throws -> Value
@@ -45,28 +51,35 @@ extension ClusterClient where Machine == Locks {
         try await claim(lock, holder, patience).acquire().run(work)
     }
 
-    /// Does something whenever this process is elected: of all that call this with the same name, one leads.
+    /// Runs a closure whenever this process is the elected leader among all processes that use the same name.
     ///
-    /// If it is cut off from the cluster, the task of `work` is cancelled, and it stands for election again. So `work` begins
-    /// anew with each time in office. When `work` returns, so does this call.
-    ///
-    /// When its service shuts down gracefully, it cancels `work`, gives the office up, and returns.
+    /// If leadership is lost, the call cancels the closure, waits to be elected again, and restarts the closure. At a
+    /// graceful shutdown, the call cancels the closure, gives up leadership and returns.
     ///
     /// - Parameters:
-    ///   - election: a name as for `withLock`; it is a lock.
-    ///   - holder: as for `withLock`.
-    ///   - work: gets the token of its time in office.
-    /// - Returns: what `work` returns.
-    /// - Throws: what `work` throws, and `FlotillaError` if the cluster can't be asked at first. It waits for later failures
-    ///   to pass. `CancellationError` at a graceful shutdown, if it would have to return a value.
+    ///   - election: The name of the lock that the leader holds.
+    ///   - holder: The name that `holder(of:)` reports.
+    ///   - work: The closure, which runs on the caller's actor and receives the fencing token.
+    /// - Returns: The closure's result.
+    /// - Throws: The closure's error. `FlotillaError` if the cluster is unavailable before the first election, or fails
+    ///   permanently. `CancellationError` at a graceful shutdown, unless the closure returns `Void`.
     @discardableResult
+    nonisolated(nonsending) public func lead<Value: Sendable>(
+        _ election: String, as holder: String? = nil,
+        _ work: nonisolated(nonsending) (_ token: FencingToken) async throws -> Value
+    ) async throws -> Value {
+        try await lending(work, on: #isolation) { work in
+            try await runServiceLoop { try await stand(in: election, as: holder, work) }
+        }
+    }
+
+    /// The form for a `@Sendable` closure, which earlier releases provided.
+    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func lead<Value: Sendable>(
         _ election: String, as holder: String? = nil,
         _ work: @escaping @Sendable (_ token: LogIndex) async throws -> Value
     ) async throws -> Value {
-        let result = try await untilGracefulShutdown { try await stand(in: election, as: holder, work) }
-        guard let value = result ?? () as? Value else { throw CancellationError() }
-        return value
+        try await runServiceLoop { try await stand(in: election, as: holder, work) }
     }
 
     private func stand<Value: Sendable>(
@@ -90,11 +103,7 @@ extension ClusterClient where Machine == Locks {
         }
     }
 
-    /// Who holds a lock; `nil` if it is free.
-    ///
-    /// - Parameters:
-    ///   - lock: its name.
-    ///   - timeout: bounds the whole call; `nil` for the client's own.
+    /// Returns the current holder of a lock, or `nil` if the lock is free.
     public func holder(of lock: String, timeout: Duration? = nil) async throws -> LockHolder? {
         let query = Locks.Query(lock: try checked(lock, "the name of a lock", Limits.nameBytes))
         let answer = try await observed(as: "holder").query(query, timeout: timeout)

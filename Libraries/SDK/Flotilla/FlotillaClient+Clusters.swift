@@ -3,45 +3,44 @@ import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
 
-/// Clusters by their names. Nothing is sent before the first command or query. Whatever is asked of a cluster that has another
-/// state machine is refused with `invalidArgument`.
+/// Cluster handles. If a cluster runs another state machine, the handle's calls throw `invalidArgument`.
 extension FlotillaClient {
-    /// A cluster of keys and values.
+    /// Returns a handle for a key-value store, without sending a request.
     ///
-    /// - Throws: `NameError` for a text that is no name of a cluster; so do the others.
+    /// - Throws: `NameError` if the name is invalid.
     public func keyValue(_ name: String) throws -> ClusterClient<KeyValue> { try cluster(name, machine: "kv") }
 
-    /// A cluster that is a tree.
+    /// Returns a handle for a tree, without sending a request.
     public func tree(_ name: String) throws -> ClusterClient<Tree> { try cluster(name, machine: Tree.registryName) }
 
-    /// A cluster that counts.
+    /// Returns a handle for a counter, without sending a request.
     public func counter(_ name: String) throws -> ClusterClient<Counter> { try cluster(name, machine: "counter") }
 
-    /// A cluster that is a queue.
+    /// Returns a handle for a queue, without sending a request.
     public func queue(_ name: String) throws -> ClusterClient<Queue> { try queue(name, lease: nil) }
 
-    /// The same with a lease, as for `cluster(_:machine:of:lease:)`.
+    /// Returns a handle for a queue, and sets the lease of the client's next session with that cluster.
     public func queue(_ name: String, lease: Duration?) throws -> ClusterClient<Queue> {
         try cluster(name, machine: Queue.registryName, lease: lease)
     }
 
-    /// A cluster of locks, which also hold elections.
+    /// Returns a handle for a cluster of locks, without sending a request.
     public func locks(_ name: String) throws -> ClusterClient<Locks> { try locks(name, lease: nil) }
 
-    /// The same with a lease, as for `cluster(_:machine:of:lease:)`.
+    /// Returns a handle for a cluster of locks, and sets the lease of the client's next session with that cluster.
     public func locks(_ name: String, lease: Duration?) throws -> ClusterClient<Locks> {
         try cluster(name, machine: Locks.registryName, lease: lease)
     }
 
-    /// A cluster and the type of its state machine, which the caller must know.
+    /// Returns a handle for a cluster, without sending a request or creating the cluster.
     ///
     /// - Parameters:
-    ///   - name: the cluster's name.
-    ///   - machine: the name under which the nodes know the machine, to be compared with what the cluster has; `nil` where the
-    ///     caller answers for that.
-    ///   - type: the type of the machine.
-    ///   - lease: how long the cluster keeps this client's session, with its locks and jobs, after it has last heard of the
-    ///     client; 1 second to 1 hour. The client has one session with each cluster, and an open one keeps its lease.
+    ///   - name: The cluster's name.
+    ///   - machine: The registry name that the cluster's state machine must have, or `nil` to skip this check.
+    ///   - type: The type of the state machine.
+    ///   - lease: How long the cluster keeps this client's session, locks and jobs without a keep-alive, from 1 second
+    ///     to 1 hour. A session that is already open keeps its lease.
+    /// - Throws: `NameError` if the name is invalid, or `FlotillaError` if the lease is out of range.
     public func cluster<Machine: StateMachine>(
         _ name: String, machine: String? = nil, of type: Machine.Type = Machine.self, lease: Duration? = nil
     ) throws -> ClusterClient<Machine> {

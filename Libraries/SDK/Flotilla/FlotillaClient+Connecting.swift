@@ -9,21 +9,21 @@ import ServiceLifecycle
 /// let services = ServiceGroup(services: [client, server], gracefulShutdownSignals: [.sigterm], logger: logger)
 /// ```
 extension FlotillaClient: Service {
-    /// Makes a client and connects it.
+    /// Creates a client and connects it to a fleet.
     ///
     /// - Parameters:
-    ///   - endpoints: any nodes of the group, each as `host:port`, or several with commas between them; the client finds the
-    ///     others through them.
-    ///   - configuration: timeouts, the logger, and other settings.
-    /// - Throws: `FlotillaError` with `unreachable` when none of them welcomes the client within the configured timeout, and
-    ///   `invalidArgument` for settings that make no sense; `NameError` for a text that is no address.
+    ///   - endpoints: The addresses of one or more nodes, as `host:port`. A string can contain several addresses
+    ///     separated by commas. The client discovers the other nodes.
+    ///   - configuration: The client's timeout, logger and other settings.
+    /// - Throws: `NameError` if an address is invalid. `FlotillaError` with `unreachable` if no endpoint responds
+    ///   within the timeout, or with `invalidArgument` if a setting is invalid.
     public static func connect(
         to endpoints: String..., configuration: ClientConfiguration = ClientConfiguration()
     ) async throws -> FlotillaClient {
         try await connect(to: addresses(endpoints), configuration: configuration)
     }
 
-    /// The same with a list of endpoints.
+    /// Creates a client and connects it to a fleet, given an array of `host:port` addresses.
     @_disfavoredOverload
     public static func connect(
         to endpoints: [String], configuration: ClientConfiguration = ClientConfiguration()
@@ -31,26 +31,27 @@ extension FlotillaClient: Service {
         try await connect(to: addresses(endpoints), configuration: configuration)
     }
 
-    /// Makes a client that connects as soon as something is asked of it, so that an application can start before its nodes.
+    /// Creates a client that connects on first use, so that your application can start before the nodes.
     ///
     /// - Parameters:
-    ///   - endpoints: as for `connect(to:configuration:)`.
-    ///   - configuration: as for `connect(to:configuration:)`.
-    /// - Throws: `FlotillaError` with `invalidArgument` for settings that make no sense; `NameError` for a text that is no
-    ///   address.
+    ///   - endpoints: The addresses of one or more nodes, as `host:port`.
+    ///   - configuration: The client's timeout, logger and other settings.
+    /// - Throws: `NameError` if an address is invalid, or `FlotillaError` with `invalidArgument` if a setting is
+    ///   invalid.
     public convenience init(
         to endpoints: String..., configuration: ClientConfiguration = ClientConfiguration()
     ) throws {
         try self.init(to: endpoints, configuration: configuration)
     }
 
-    /// The same with a list of endpoints.
+    /// Creates a client that connects on first use, given an array of `host:port` addresses.
     public convenience init(to endpoints: [String], configuration: ClientConfiguration = ClientConfiguration()) throws {
         try self.init(endpoints: Self.addresses(endpoints), configuration: configuration)
     }
 
-    /// Waits until the task is cancelled or the service is to shut down gracefully, and shuts the client down. What uses the
-    /// client belongs behind it in the list of a `ServiceGroup`, which ends services in reverse order.
+    /// Waits for a graceful shutdown or for cancellation, and then shuts the client down.
+    ///
+    /// A `ServiceGroup` stops its services in reverse order, so list the client before the services that use it.
     public func run() async throws {
         // Cancellation is one of the two ends, and no failure.
         try? await gracefulShutdown()

@@ -2,42 +2,54 @@ import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
+import Logging
 import NIOCore
 
 extension FlotillaClient {
     /// How many members a cluster gets if the caller names no nodes.
     private static let membersByDefault = 3
 
-    /// Returns the cluster of a name, and starts it if there is none. Several processes may do so at the same time.
-    /// If the cluster exists, that takes one request.
-    ///
-    /// The access file of the nodes must let the client use the cluster, and only for a new one administer it.
+    /// Creates a cluster if it does not exist, and returns a handle for the cluster.
     ///
     /// ```swift
     /// let kv = try await client.create("kv", of: KeyValue.self)
     /// ```
     ///
+    /// Several processes can make this call at the same time. If the cluster exists, the call takes one request and
+    /// needs no administrative permission.
+    ///
+    /// If a graceful shutdown has interrupted the wait for an embedded node that was never ready, a retryable error is
+    /// logged instead of thrown, so that the stopping service can exit normally. The cluster may not exist in that
+    /// case.
+    ///
     /// - Parameters:
-    ///   - name: the cluster's name.
-    ///   - machine: the name under which the nodes know the state machine, if that is not its `registryName`.
-    ///   - type: the type of the state machine.
-    ///   - settings: the encoded configuration of a new cluster's state machine.
-    ///   - nodes: the names of the nodes that get a member of a new cluster. Without, the fleet manages it: it has three
-    ///     voters, or grows to three as nodes join.
-    ///   - lease: as for `cluster(_:machine:of:lease:)`.
-    ///   - timeout: bounds the whole call; `nil` for the client's own.
-    /// - Throws: `FlotillaError` with `invalidArgument` if the cluster exists with another machine; `unreachable` if it
-    ///   exists on silent or lost nodes, or may; `busy` while the node of a `StoreService` has no store yet; otherwise as `startCluster`.
-    ///   `NameError` for a text that is no name.
+    ///   - name: The cluster's name.
+    ///   - machine: The name under which the nodes registered the state machine. The default is its `registryName`.
+    ///   - type: The type of the state machine.
+    ///   - settings: The encoded configuration of a new cluster's state machine.
+    ///   - nodes: The nodes for the members of a new cluster. By default, the fleet manages the cluster and chooses up
+    ///     to three nodes.
+    ///   - lease: The session lease, from 1 second to 1 hour. A session that is already open keeps its lease.
+    ///   - timeout: The time limit for the whole call, or `nil` for the client's timeout.
+    /// - Throws: `NameError` if a name is invalid, or `FlotillaError`. The code is `invalidArgument` if the cluster
+    ///   runs another state machine, `unreachable` if the cluster may exist on unavailable nodes, and `busy` if the
+    ///   embedded node has no store yet.
     public func create<Machine: StateMachine>(
         _ name: String, machine: String? = nil, of type: Machine.Type = Machine.self,
         settings: ByteBuffer = ByteBuffer(), on nodes: [String] = [], lease: Duration? = nil, timeout: Duration? = nil
     ) async throws -> ClusterClient<Machine> {
         let machine = machine ?? Machine.registryName
         let cluster: ClusterClient<Machine> = try self.cluster(name, machine: machine, lease: lease)
-        let found = try await findOrStartCluster(
-            cluster.name, machine: machine, settings: settings, on: try nodes.map { try NodeName($0) },
-            size: Self.membersByDefault, timeout: timeout)
+        let found: String
+        do {
+            found = try await findOrStartCluster(
+                cluster.name, machine: machine, settings: settings, on: try nodes.map { try NodeName($0) },
+                size: Self.membersByDefault, timeout: timeout)
+        } catch let error as FlotillaError where abandonedStart.explains(error) {
+            configuration.logger.warning(
+                "cluster \(name) may not exist, because the shutdown began before the node was ready: \(error)")
+            return cluster
+        }
         guard found == machine else {
             throw FlotillaError(
                 .invalidArgument, "there is a cluster \(name) already, with the state machine '\(found)'")
@@ -53,9 +65,10 @@ extension FlotillaClient {
         try await create(name, of: Locks.self, on: nodes, timeout: timeout)
     }
 
-    /// Deletes a cluster with all its data.
+    /// Deletes a cluster and all its data.
     ///
-    /// - Throws: as the call that takes a `ClusterName`; `NameError` for a text that is no name.
+    /// - Throws: `NameError` if the name is invalid, or `FlotillaError`. If the error's `fate` is `unknown`, the
+    ///   cluster may still be deleted.
     @_disfavoredOverload
     public func deleteCluster(_ name: String, timeout: Duration? = nil) async throws {
         try await deleteCluster(try ClusterName(name), timeout: timeout)

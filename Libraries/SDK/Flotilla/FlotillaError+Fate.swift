@@ -2,7 +2,7 @@ import FlotillaWire
 import Foundation
 
 extension FlotillaError {
-    /// What has become of a command that failed, and so what its caller does.
+    /// Whether a failed command was applied.
     ///
     /// ```swift
     /// do { try await visits.add(1) } catch let error as FlotillaError {
@@ -14,21 +14,20 @@ extension FlotillaError {
     /// }
     /// ```
     public enum Fate: Hashable, Sendable, CaseIterable {
-        /// The command was not applied and never will be. Send it again if the reason passes, such as `noLeader`, `timeout`
-        /// or `busy`; otherwise correct what the message names, as for `invalidArgument`.
+        /// The command was not applied and never will be, so you can safely send it again.
         case notApplied
         /// The command was applied once, and only its reply is missing. Don't send it again; read the state if you need
         /// to know more.
         case applied
-        /// Nobody can tell: the command may have been applied, or may still be. Read the state before you send it again,
-        /// or send it again if applying it twice does no harm.
+        /// The command may have been applied, or may be applied later. Unless the command is idempotent, read the state
+        /// before you send the command again.
         case unknown
     }
 
-    /// What has become of the command that failed with this error.
+    /// Whether the command that failed with this error was applied.
     ///
-    /// A query changes nothing, so it can be sent again whatever this says. It is `unknown` for a deletion that may still
-    /// happen. For calls with several steps, such as `setMembers`, it is only about the last step.
+    /// You can repeat a query regardless of this value. If a call consists of several requests, as `setMembers` does,
+    /// the value describes only the last request.
     public var fate: Fate {
         if leavesOutcomeOpen { return .unknown }
         switch code {

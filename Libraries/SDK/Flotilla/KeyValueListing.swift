@@ -2,7 +2,7 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// Keys with their values, which are read a page at a time.
+/// The items of a key-value store, fetched one page at a time.
 public struct KeyValueListing: AsyncSequence, Sendable {
     let keys: ClusterClient<KeyValue>
     let prefix: [UInt8]
@@ -10,7 +10,7 @@ public struct KeyValueListing: AsyncSequence, Sendable {
     let consistency: QueryConsistency
     let timeout: Duration?
 
-    /// Reads the keys one after the other.
+    /// An iterator over the items of a listing.
     public struct Iterator: AsyncIteratorProtocol {
         fileprivate let listing: KeyValueListing
         fileprivate var left: Int
@@ -23,9 +23,9 @@ public struct KeyValueListing: AsyncSequence, Sendable {
             left = listing.limit ?? .max
         }
 
-        /// The next key with its value; `nil` after the last.
+        /// Returns the next item, or `nil` after the last item.
         ///
-        /// - Throws: `FlotillaError`, as `query` does.
+        /// - Throws: `FlotillaError` if a page cannot be read.
         public mutating func next() async throws -> KeyValue.Item? {
             guard left > 0 else { return nil }
             if page.isEmpty, hasMore { try await readPage() }
@@ -48,5 +48,6 @@ public struct KeyValueListing: AsyncSequence, Sendable {
         }
     }
 
+    /// Creates an iterator that starts at the first key.
     public func makeAsyncIterator() -> Iterator { Iterator(self) }
 }

@@ -47,6 +47,18 @@ struct LockClaim: Sendable {
     /// - Throws: `FlotillaError` with `timeout` if others held it for too long, or with the reason why the cluster can't be
     ///   asked; `CancellationError`.
     func acquire() async throws -> HeldLock {
+        // A separate task, because a graceful shutdown must cancel the wait but not the caller.
+        let waiting = Task { try await waitUntilHeld() }
+        return try await withTaskCancellationHandler {
+            try await limitingAtGracefulShutdown(to: locks.client.configuration.timeout, interrupt: waiting.cancel) {
+                try await waiting.value
+            }
+        } onCancel: {
+            waiting.cancel()
+        }
+    }
+
+    private func waitUntilHeld() async throws -> HeldLock {
         let limit = deadline.map(wake)
         defer { limit?.cancel() }
         var claim = self

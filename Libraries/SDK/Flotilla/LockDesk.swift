@@ -119,7 +119,7 @@ final class LockDesk: Sendable {
     }
 
     private func take(_ messages: SessionMessages<Locks>) async {
-        var iterator = messages.makeAsyncIterator()
+        var iterator = messages.ignoringGracefulShutdown.makeAsyncIterator()
         var end = FlotillaError.clientWasShutDown
         while true {
             do throws(FlotillaError) {

@@ -1,13 +1,19 @@
 import FlotillaWire
 import Foundation
 
-/// Who holds a lock.
+/// A number that increases with each acquisition of a lock.
+///
+/// Send `rawValue` with every request to an external resource, and make the resource reject tokens that are lower than
+/// the highest token that it has seen.
+public typealias FencingToken = LogIndex
+
+/// The current holder of a lock.
 public struct LockHolder: Equatable, Sendable {
-    /// The token of the grant.
+    /// The holder's fencing token.
     public let token: LogIndex
     /// How many other processes wait for the lock.
     public let waiting: Int
-    /// What the holder calls itself; `nil` if its client, or the cluster, is from before release 0.3.
+    /// The holder's name, or `nil` if its client or the cluster is older than release 0.3.
     public let name: String?
 
     /// The host and the number of this process. `ProcessInfo.hostName` could wait for a name server.
@@ -20,24 +26,26 @@ public struct LockHolder: Equatable, Sendable {
     }()
 }
 
-/// A lock was lost before the work under it had ended: the process was cut off from the cluster for too long, or its client
-/// was shut down. Somebody else may have it since.
+/// An error that reports the loss of a lock before the work under the lock had finished.
+///
+/// The client could not reach the cluster for too long, or was shut down. Another process may now hold the lock.
 public struct LockLost: Error, Equatable, CustomStringConvertible, LocalizedError {
     /// The lock's name.
     public let lock: String
-    /// The token of the grant that was lost.
+    /// The fencing token with which the lock was held.
     public let token: LogIndex
-    /// Why, if the client knows, such as `forbidden`. `==` ignores it.
+    /// The reason for the loss, such as `forbidden`, if the client knows the reason.
     public internal(set) var cause: FlotillaError?
 
+    /// Compares the lock and the token, and ignores `cause`.
     public static func == (left: LockLost, right: LockLost) -> Bool {
         left.lock == right.lock && left.token == right.token
     }
 
-    /// One line for people.
+    /// A message with the lock's name, the token and the cause.
     public var description: String {
         "lock '\(lock)' was lost while it was held, with token \(token)\(cause.map { ": \($0)" } ?? "")"
     }
-    /// The same.
+    /// The same text as `description`.
     public var errorDescription: String? { description }
 }

@@ -1,5 +1,5 @@
+import FlotillaClient
 import FlotillaWire
-import ServiceLifecycle
 
 /// Repeats a call for as long as its cluster is out of reach.
 package nonisolated(nonsending) func persistently<Value>(
@@ -13,14 +13,11 @@ package nonisolated(nonsending) func persistently<Value>(
     }
 }
 
-/// Runs work, and cancels it at a graceful shutdown. It returns `nil` then.
-func untilGracefulShutdown<Value: Sendable>(_ work: @escaping @Sendable () async throws -> Value) async throws -> Value?
-{
-    do { return try await cancelWhenGracefulShutdown(work) } catch
-        where Task.isShuttingDownGracefully && !Task.isCancelled
-    {
-        // A call that is cancelled after it was sent ends as if nobody had answered.
-        guard error is CancellationError || (error as? FlotillaError)?.isOutage == true else { throw error }
-        return nil
-    }
+/// Runs the main loop of a service until the loop returns or a graceful shutdown begins.
+///
+/// - Throws: `CancellationError` at a graceful shutdown, unless `Value` is `Void`, because there is no value to return.
+func runServiceLoop<Value: Sendable>(_ loop: @escaping @Sendable () async throws -> Value) async throws -> Value {
+    let result = try await untilGracefulShutdown(loop)
+    guard let value = result ?? () as? Value else { throw CancellationError() }
+    return value
 }

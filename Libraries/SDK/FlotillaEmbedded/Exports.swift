@@ -9,6 +9,8 @@
 // one. The members that a module adds to types of others, such as `put` and `get`, come with any of its types.
 @_exported import protocol Flotilla.ByteContent
 @_exported import protocol Flotilla.ByteConvertible
+@_exported import typealias Flotilla.FencingToken
+@_exported import protocol Flotilla.FlotillaFailure
 @_exported import struct Flotilla.KeyValueListing
 @_exported import struct Flotilla.LeaseLost
 @_exported import typealias Flotilla.LockCluster

@@ -2,7 +2,7 @@ import FlotillaClient
 import FlotillaWire
 import Synchronization
 
-/// Who belongs to the store. These calls work while the service runs.
+/// The store's membership. These calls require a running service.
 extension StoreService {
     /// Asks the leader for the members of the store, in order of their names.
     public func members(timeout: Duration? = nil) async throws -> [ServerID] {
@@ -14,13 +14,15 @@ extension StoreService {
         try await store().nodes(timeout: timeout)
     }
 
-    /// Has this node join the store of another node, and returns once it votes there. **The data in this node's own store is
-    /// discarded.** Does nothing if the node is a member already.
+    /// Joins the store of another node, and returns once this node is a voter.
     ///
-    /// A node whose `among` names a host of the store joins by itself. This call is for one that has begun alone.
+    /// **The data in this node's own store is discarded.** The call does nothing if the node is already a member. Use
+    /// this call for a node that started alone; a new node joins the hosts in `among` automatically.
     ///
-    /// - Parameter address: any node of the other store, as `host:port`.
-    /// - Throws: as `Store.join`; `NameError` for a text that is no address.
+    /// - Parameters:
+    ///   - address: Any node of the other store, as `host:port`.
+    ///   - timeout: The time limit for each step.
+    /// - Throws: `NameError` if the address is invalid, or `FlotillaError`.
     public func join(_ address: String, timeout: Duration? = nil) async throws {
         let other = try NodeAddress(address)
         let store = try await store()

@@ -10,7 +10,7 @@ import NIOCore
 import ServiceLifecycle
 import Synchronization
 
-/// A node in your own program, which forms one store with the same program on other machines.
+/// A node that runs inside your application, and forms a replicated store with the application's other instances.
 ///
 /// ```swift
 /// let hosts = ["app-1:7401", "app-2:7401", "app-3:7401"]
@@ -18,17 +18,17 @@ import Synchronization
 /// try await ServiceGroup(services: [store], gracefulShutdownSignals: [.sigterm], logger: logger).run()
 /// ```
 ///
-/// - **Start**: a node goes on with the store on its disk. Otherwise it joins the store that another node of the list has. A new
-///   store begins only when every other node has answered that it has none: one that is silent may have it, and the others may have
-///   lost their disks. The log names the nodes that are missing. Nothing is ever discarded.
-/// - **Metrics**: if the program has set up swift-metrics, it gets the values of the node every 10 seconds, under the names that
-///   `flotilla-exporter` uses.
+/// At startup, the node opens the store in its data directory, or joins the store of another listed node. A new store
+/// is created only after every listed node has confirmed that it has no store, because an unreachable node might hold
+/// your data.
+///
+/// If you have bootstrapped swift-metrics, the node publishes its metrics every 10 seconds.
 public final class StoreService: Service {
     /// A client of the store, and of all other clusters of its nodes. It works while the service runs.
     public let client: FlotillaClient
     /// The name of the store, and of its cluster.
     public let id: ClusterName
-    /// The node. It also runs closures on the state of its state machines.
+    /// The embedded node. Use its `query` method to read a state machine's state directly.
     public let node: FlotillaNode
     let founder: StoreFounder
     /// Whether `reset` has deleted the node's store.
@@ -37,24 +37,25 @@ public final class StoreService: Service {
     private let refusal = Mutex<(any Error)?>(nil)
     private let machines: MachineRegistry
 
-    /// Creates a node. Call `run`, or have a `ServiceGroup` call it.
+    /// Creates a node. To start the node, add the service to a `ServiceGroup` or call ``run()``.
     ///
     /// - Parameters:
-    ///   - address: the address of this node, as `host:port`. Others reach it there, and it listens there. It must stay the same,
-    ///     because the node is named after it. Some systems, such as Debian, resolve their own host name to 127.0.1.1, which others
-    ///     can't reach: then set another `listen` in `configure`. With port 0, the default, the system chooses a port. That is
-    ///     for a single node, as in a test; it is named after its directory.
-    ///   - addresses: the addresses of all nodes that form the store, this one included. The same list on each. By default the
-    ///     node is alone.
-    ///   - directory: the node's data directory.
-    ///   - id: the name of the store; `nil` for `Store.defaultID()`.
-    ///   - machine: the name of the store's state machine.
-    ///   - settings: the encoded configuration of a new store's state machine.
-    ///   - machines: the state machines that the node can run; by default those that ship with Flotilla.
-    ///   - handlers: the handlers that state machines can call, by name.
-    ///   - client: the settings of `client`. Unless they say otherwise, it has the node's certificates and logger.
-    ///   - configure: can change the other settings of the node.
-    /// - Throws: `FlotillaError` with `invalidArgument`, or `NameError`, if an argument makes no sense.
+    ///   - address: The `host:port` at which the node listens and other nodes reach it. The node's name is derived from
+    ///     the address, so the address cannot change. If the host name resolves to a loopback address, as on Debian,
+    ///     set `listen` in `configure`. Port 0 selects a free port for a single node, whose name is then derived from
+    ///     the directory.
+    ///   - addresses: The addresses of all nodes, including this node. Use the same list on every node. The default is
+    ///     a single node.
+    ///   - directory: The data directory.
+    ///   - id: The store's name, or `nil` for `Store.defaultID()`.
+    ///   - machine: The registry name of the store's state machine.
+    ///   - settings: The encoded configuration of a new store's state machine.
+    ///   - machines: The state machines that the node can run. The default is the built-in state machines.
+    ///   - handlers: The handlers that state machines can call, by name.
+    ///   - logger: The node's logger.
+    ///   - client: The configuration of `client`, which inherits the node's certificates and logger by default.
+    ///   - configure: Changes other settings of the node.
+    /// - Throws: `NameError`, or `FlotillaError` with `invalidArgument`, if an argument is invalid.
     public init(
         at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
         machine: String = "kv",
@@ -88,8 +89,10 @@ public final class StoreService: Service {
             own: own, all: all.sorted { $0.description < $1.description }, logger: logger)
     }
 
-    /// Creates a node whose store runs a state machine of your own. It is registered beside `machines`. Otherwise as the other
-    /// initializer.
+    /// Creates a node whose store runs your own state machine.
+    ///
+    /// The type that you pass as `of:` is registered in addition to `machines`. The other parameters are the same as
+    /// for the initializer that takes `machine:`.
     public convenience init<Machine: StateMachine>(
         at address: String = "127.0.0.1:0", among addresses: [String]? = nil, in directory: String, id: String? = nil,
         of machine: Machine.Type, settings: ByteBuffer = ByteBuffer(), machines: MachineRegistry = .shipped,
@@ -145,32 +148,34 @@ public final class StoreService: Service {
         return (configuration, own, all)
     }
 
-    /// The address at which others reach the node. Waits until it serves.
+    /// Waits until the node is listening, and returns the address at which other nodes reach it.
     ///
-    /// - Throws: as `FlotillaNode.address`.
+    /// - Throws: The error that stopped the node, or `CancellationError`.
     public func address() async throws -> NodeAddress {
         _ = try await node.address()
         return founder.own
     }
 
-    /// A client of the store's state machine. If that has another type, all commands and queries fail with `invalidArgument`.
+    /// Returns a handle for the store.
+    ///
+    /// If the store runs another state machine, the handle's commands and queries throw `invalidArgument`.
     public func cluster<Machine: StateMachine>(of machine: Machine.Type = Machine.self) -> ClusterClient<Machine> {
         let names = machines.names(of: machine)
         let name = names.contains(founder.machine) ? founder.machine : names.first ?? String(reflecting: machine)
         return client.observedCluster(id, running: name)
     }
 
-    /// A client of a store with keys and values, the default.
+    /// A handle for a store that runs the default key-value state machine.
     public var keyValue: ClusterClient<KeyValue> { cluster() }
 
-    /// Runs the node until the task is cancelled, the service group shuts down gracefully, or the node must stop. Sees to it
-    /// that the node has the store. Can be called once.
+    /// Runs the node until a graceful shutdown, cancellation or a failure. Call this method only once.
     ///
-    /// The client is shut down before the node, so that its sessions end at once, after the work under its locks. Otherwise
-    /// its locks and jobs would stay taken until the lease ends.
+    /// The service shuts down ``client`` before the node, so that locks and jobs are released without waiting for the
+    /// session lease.
     ///
-    /// - Throws: what `FlotillaNode.run` throws; `FlotillaError` with `invalidArgument` if the node can't have a store
-    ///   together with the others.
+    /// - Throws: `StorageError` if the data directory is unusable, a setting is invalid or a write fails.
+    ///   `FlotillaError` if the node cannot listen, or its store conflicts with the other nodes. Both types conform to
+    ///   `FlotillaFailure`.
     public func run() async throws {
         // Detached, because the service group would stop the node before the client.
         let running = Task.detached { [node] in try await node.run() }
@@ -209,19 +214,25 @@ public final class StoreService: Service {
         }
     }
 
-    /// Waits until the store has a leader, and this node votes and has caught up in the store and in every other cluster that
-    /// counts on it, however long that takes. So a rollout that waits for this on each host never takes a second vote away. The
-    /// log says what is missing.
+    /// Waits, without a timeout, until the node is ready to serve.
     ///
-    /// Returns early if the service group shuts down gracefully. Otherwise a server that starts after this call, such as
-    /// Hummingbird with `beforeServerStarts`, would keep the whole group from ending.
+    /// The node is ready when the store has a leader, and the node's members of the store and of other clusters have
+    /// caught up and become voters. In a rolling restart, wait for this call before you restart the next host. The log
+    /// reports what the node is waiting for.
     ///
-    /// - Throws: `CancellationError`, or the error that has ended the node.
-    public func waitForLeader() async throws {
-        do {
-            try await cancelWhenGracefulShutdown { try await self.pollForLeader() }
-        } catch is CancellationError where Task.isShuttingDownGracefully && !Task.isCancelled {}
+    /// - Returns: `true` if the node is ready, or `false` if a graceful shutdown began first.
+    /// - Throws: The error that stopped the node, or `CancellationError`.
+    @discardableResult
+    public func waitUntilReady() async throws -> Bool {
+        let isReady = try await untilGracefulShutdown { try await self.pollForLeader() } != nil
+        client.abandonedStart.record(isReady: isReady)
+        return isReady
     }
+
+    /// Waits until the node is ready or a graceful shutdown begins.
+    ///
+    /// Use ``waitUntilReady()`` to distinguish these two cases.
+    public func waitForLeader() async throws { try await waitUntilReady() }
 
     private func pollForLeader() async throws {
         var nextReport = ContinuousClock.now + .seconds(10)

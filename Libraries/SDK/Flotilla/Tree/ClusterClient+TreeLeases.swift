@@ -1,30 +1,69 @@
 import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
+import Foundation
 
-/// A lease has ended, or may have, before the work under it did.
-public struct LeaseLost: Error, Equatable, CustomStringConvertible {
+/// An error that reports that a lease expired, or may have expired, before the work under the lease had finished.
+public struct LeaseLost: Error, Equatable, CustomStringConvertible, LocalizedError {
+    /// The lease that was lost.
     public let lease: Tree.Lease
-    /// Why the last renewal has failed, such as `forbidden`. `==` ignores it.
+    /// The error of the last renewal, such as `forbidden`, if that renewal failed.
     public internal(set) var cause: FlotillaError?
 
+    /// Compares the leases, and ignores `cause`.
     public static func == (left: LeaseLost, right: LeaseLost) -> Bool { left.lease == right.lease }
 
+    /// A message with the lease's ID and the cause.
     public var description: String { "lease \(lease.id) was lost\(cause.map { ": \($0)" } ?? "")" }
+    /// The same text as `description`.
+    public var errorDescription: String? { description }
 }
 
 extension ClusterClient where Machine == Tree {
-    /// Runs work while it keeps a lease alive. Afterwards it revokes the lease, which deletes the keys that were put with it.
+    /// Runs a closure while renewing a new lease, and then revokes the lease, which deletes the lease's keys.
     ///
-    /// If no renewal is confirmed for 4/5 of the duration, or the client is shut down, the work is cancelled.
+    /// The closure is cancelled if no renewal is confirmed for four fifths of the duration, or if the client is shut
+    /// down. A graceful shutdown does not cancel the closure. To start again after a loss, use `keepLease`.
     ///
-    /// - Parameter duration: for how long the keys outlive this process. It is rounded up to whole seconds, and at least 2.
-    /// - Throws: what `work` throws; `LeaseLost`; `FlotillaError` if no lease was granted.
+    /// - Parameters:
+    ///   - duration: How long the lease lasts without a renewal. The duration is rounded up to whole seconds, and is at
+    ///     least 2 seconds.
+    ///   - work: The closure, which runs on the caller's actor.
+    /// - Returns: The closure's result.
+    /// - Throws: The closure's error, ``LeaseLost``, or `FlotillaError` if no lease was granted.
     @discardableResult
+    nonisolated(nonsending) public func withLease<Value: Sendable>(
+        _ duration: Duration, _ work: nonisolated(nonsending) (Tree.Lease) async throws -> Value
+    ) async throws -> Value {
+        try await lending(work, on: #isolation) { try await HeldLease.grant(duration, by: self).run($0) }
+    }
+
+    /// The form for a `@Sendable` closure, which earlier releases provided.
+    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func withLease<Value: Sendable>(
         _ duration: Duration, _ work: @escaping @Sendable (Tree.Lease) async throws -> Value
     ) async throws -> Value {
         try await HeldLease.grant(duration, by: self).run(work)
+    }
+
+    /// Runs a closure under a lease, and restarts the closure with a new lease whenever the lease is lost.
+    ///
+    /// After a loss, the call cancels the closure and waits for the cluster to recover. The closure must write its keys
+    /// again on each run. At a graceful shutdown, the call cancels the closure, revokes the lease and returns.
+    ///
+    /// - Parameters:
+    ///   - duration: How long each lease lasts without a renewal, rounded as for `withLease`.
+    ///   - work: The closure, which runs on the caller's actor.
+    /// - Returns: The closure's result.
+    /// - Throws: The closure's error. `FlotillaError` if the first lease is not granted, or the cluster fails
+    ///   permanently. `CancellationError` at a graceful shutdown, unless the closure returns `Void`.
+    @discardableResult
+    nonisolated(nonsending) public func keepLease<Value: Sendable>(
+        _ duration: Duration, _ work: nonisolated(nonsending) (Tree.Lease) async throws -> Value
+    ) async throws -> Value {
+        try await lending(work, on: #isolation) { work in
+            try await runServiceLoop { try await HeldLease.grant(duration, by: self).runRestarting(work) }
+        }
     }
 }
 
@@ -71,6 +110,20 @@ struct HeldLease: Sendable {
         }
         guard let result else { throw FlotillaError.clientWasShutDown }
         return try result.get()
+    }
+
+    /// Runs the work, and runs it again under a new lease whenever the lease is lost.
+    func runRestarting<Value: Sendable>(
+        _ work: @escaping @Sendable (Tree.Lease) async throws -> Value
+    ) async throws -> Value {
+        var held = self
+        while true {
+            do { return try await held.run(work) } catch let lost as LeaseLost {
+                // The work may have lost a lease of its own.
+                guard lost.lease == held.lease else { throw lost }
+            }
+            held = try await persistently { try await Self.grant(duration, by: tree) }
+        }
     }
 
     /// Runs the work to its end.

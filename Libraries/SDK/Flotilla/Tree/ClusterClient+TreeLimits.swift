@@ -3,9 +3,9 @@ import FlotillaMachines
 import FlotillaWire
 
 extension ClusterClient where Machine == Tree {
-    /// The settings of the tree, with its present limits.
+    /// Returns the tree's settings, including its current limits.
     ///
-    /// - Throws: `FlotillaError` with `unsupported` from a node before 0.4; otherwise as `query(_:consistency:timeout:)`.
+    /// - Throws: `FlotillaError`, with `unsupported` if the leader is older than release 0.4.
     public func limits(timeout: Duration? = nil) async throws -> Tree.Settings {
         let reply = try await read(.status, as: "limits", .consistent, timeout)
         guard case .status(let status) = reply.outcome, let limits = status.limits else {
@@ -15,15 +15,16 @@ extension ClusterClient where Machine == Tree {
         return limits
     }
 
-    /// Changes limits of the tree while it runs. What is `nil` stays.
+    /// Changes the limits of a running tree. A `nil` argument leaves that limit unchanged.
     ///
     /// - Parameters:
-    ///   - maxBytes: the size above which the tree refuses puts. A tree that is larger keeps its keys.
-    ///   - historySeconds: how long history is kept; 0 for no limit. The age of the present history counts from the change.
-    ///   - historyBytes: the most bytes of history; 0 if only `maxBytes` bounds it.
-    ///   - timeout: bounds the whole call.
-    /// - Throws: `FlotillaError` with `invalidArgument` for a limit that no tree can have; `unsupported` while the node of a
-    ///   member has a release before 0.4; otherwise as `process(_:timeout:)`.
+    ///   - maxBytes: The size above which the tree rejects puts. A larger tree keeps its keys.
+    ///   - historySeconds: How long history is retained, or 0 for no limit. Existing history ages from the time of this
+    ///     call.
+    ///   - historyBytes: The maximum size of the history, or 0 to apply only `maxBytes`.
+    ///   - timeout: The time limit for the whole call, or `nil` for the client's timeout.
+    /// - Throws: `FlotillaError`, with `invalidArgument` if a limit is out of range, or `unsupported` if a member's
+    ///   node is older than release 0.4.
     public func changeLimits(
         maxBytes: Int? = nil, historySeconds: Int? = nil, historyBytes: Int? = nil, timeout: Duration? = nil
     ) async throws {

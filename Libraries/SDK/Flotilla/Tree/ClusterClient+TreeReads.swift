@@ -4,12 +4,15 @@ import FlotillaWire
 
 /// Reads of a tree. With `at:` they read an earlier revision, and throw `compacted` if that is gone.
 extension ClusterClient where Machine == Tree {
-    /// The newest revision.
+    /// Returns the tree's current revision.
     public func revision(timeout: Duration? = nil) async throws -> Int64 {
         try await read(.revision, as: "revision", .consistent, timeout).revision
     }
 
-    /// The item of a path; `nil` if it has no value.
+    /// Returns the item at a path, or `nil` if the path has no value.
+    ///
+    /// Pass `at:` to read an earlier revision. The call throws `compacted` if that revision is no longer in the
+    /// history.
     public func get(
         _ path: TreePath, at revision: Int64? = nil, consistency: QueryConsistency = .consistent,
         timeout: Duration? = nil
@@ -25,16 +28,18 @@ extension ClusterClient where Machine == Tree {
         return try await read(.perform(.transaction(counts)), as: "exists", .consistent, timeout).outcome.keyCount > 0
     }
 
-    /// The items that match, all of one revision, in the order of their keys' bytes.
+    /// Lists the items that match a pattern, at a single revision and in byte order.
     ///
-    /// - Parameter timeout: bounds the reading of each page.
+    /// The timeout applies to each page.
     public func list(_ pattern: TreePattern, at revision: Int64? = nil, timeout: Duration? = nil) -> TreeListing {
         TreeListing(timeout: timeout) {
             TreePages(of: self, try TreeSelection(pattern), at: try Self.checked(revision))
         }
     }
 
-    /// The same for the keys from `start` on that are below `end`. They need not be paths.
+    /// Lists the items whose keys are at least `start` and less than `end`, at a single revision.
+    ///
+    /// The keys do not have to be paths. If `end` is `nil`, the range has no upper bound.
     public func list(
         from start: some ByteConvertible, to end: (any ByteConvertible)?, at revision: Int64? = nil,
         timeout: Duration? = nil
@@ -44,7 +49,9 @@ extension ClusterClient where Machine == Tree {
         }
     }
 
-    /// How many paths with a value match. If the only wildcard is a final `**`, no key is read for that.
+    /// Counts the paths that match a pattern and have a value.
+    ///
+    /// If the only wildcard is a final `**`, no keys are transferred.
     public func count(_ pattern: TreePattern, at revision: Int64? = nil, timeout: Duration? = nil) async throws -> Int {
         let (selection, deadline) = (try TreeSelection(pattern), deadline(after: timeout))
         var pages = TreePages(
@@ -54,7 +61,7 @@ extension ClusterClient where Machine == Tree {
         return count
     }
 
-    /// The paths right below a path that have a value or a child, in ascending order.
+    /// Returns the direct children of a path that have a value or a child, in ascending order.
     public func children(of path: TreePath, timeout: Duration? = nil) async throws -> [TreePath] {
         let (offset, deadline) = (try path.checkedKey().bytes.count + 1, deadline(after: timeout))
         var pages = TreePages(of: self, TreeSelection([path.descendants]), .keys)

@@ -3,14 +3,17 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// When a put takes effect.
+/// The condition of a conditional write.
 public enum TreeCondition: Sendable {
     /// The path has no value.
     case absent
+    /// The path has a value.
     case present
+    /// The path's item has this version.
     case version(Int64)
-    /// Nobody has put or deleted the path since `get` returned this. With `nil`, it has no value.
+    /// The path has not changed since `get` returned this item. With `nil`, the path has no value.
     case unchanged(Tree.Item?)
+    /// The path has exactly this value.
     case value(any ByteConvertible)
 
     fileprivate func on(_ key: Tree.Key) throws(FlotillaError) -> Tree.Condition {
@@ -27,21 +30,21 @@ public enum TreeCondition: Sendable {
     }
 }
 
-/// What a delete of many keys has done.
+/// The result of deleting several keys.
 public struct TreeDeletion: Equatable, Sendable {
-    /// The deleted keys, without those that went with their owner.
+    /// The number of deleted keys, excluding keys that were deleted because their owner was deleted.
     public var count = 0
-    /// How many revisions it took. With more than one, others may have seen a part of the keys gone.
+    /// The number of revisions that the deletion created. With more than one revision, the deletion was not atomic.
     public var steps = 0
 }
 
-/// Changes of a tree. They throw `FlotillaError`, whose `fate` says what became of the change. A `timeout` bounds the whole
-/// call; `nil` stands for the client's own.
+/// Writes to a tree. A `timeout` of `nil` means the client's timeout.
 extension ClusterClient where Machine == Tree {
-    /// Stores a value. Its lifetime replaces the one that the path had.
+    /// Stores a value at a path, and replaces the path's lifetime.
     ///
-    /// - Returns: the revision that it has made.
-    /// - Throws: `refused` if the tree is full, or the lease or the owner is gone; `tooLarge` beyond `Tree.Limits`.
+    /// - Returns: The revision of the write.
+    /// - Throws: `FlotillaError`, whose `fate` says whether the command was applied. The code is `refused` if the tree
+    ///   is full or the lease or owner does not exist, and `tooLarge` if the write exceeds `Tree.Limits`.
     @discardableResult
     public func put(
         _ path: TreePath, _ value: some ByteConvertible, lifetime: Tree.Lifetime = .forever, timeout: Duration? = nil
@@ -50,7 +53,7 @@ extension ClusterClient where Machine == Tree {
         return try await send(.perform(.put(put)), as: "put", timeout).revision
     }
 
-    /// Stores a value as JSON.
+    /// Stores a value as JSON at a path, and returns the revision of the write.
     @discardableResult
     public func put(
         _ path: TreePath, json value: some Encodable, lifetime: Tree.Lifetime = .forever, timeout: Duration? = nil
@@ -76,9 +79,9 @@ extension ClusterClient where Machine == Tree {
         try await put(path, ByteBuffer(json: value), if: condition, lifetime: lifetime, timeout: timeout)
     }
 
-    /// Stores what a closure makes of the present item, and returns that. The path keeps its lifetime.
+    /// Atomically replaces a value with the result of a closure, and returns the new value.
     ///
-    /// It is a transaction, so the closure may run several times.
+    /// The closure runs again if the path changes between the read and the write. The path keeps its lifetime.
     @discardableResult
     nonisolated(nonsending) public func update<Value: ByteConvertible>(
         _ path: TreePath, timeout: Duration? = nil, _ change: (Tree.Item?) throws -> Value
@@ -94,23 +97,25 @@ extension ClusterClient where Machine == Tree {
         }
     }
 
-    /// Deletes the value of a path, and returns whether it had one. Its children stay.
+    /// Deletes the value at a path, and returns whether the value existed. The path's children are kept.
     @discardableResult
     public func delete(_ path: TreePath, timeout: Duration? = nil) async throws -> Bool {
         try await delete(path, withChildren: false, timeout: timeout).count > 0
     }
 
-    /// Deletes a path and, if asked, everything below it. That works like `deleteAll`.
+    /// Deletes a path and, optionally, all paths below it. A large deletion runs in batches, as `deleteAll` does.
     @discardableResult
     public func delete(_ path: TreePath, withChildren: Bool, timeout: Duration? = nil) async throws -> TreeDeletion {
         let ranges = [Tree.KeyRange(try path.checkedKey())] + (withChildren ? [path.descendants] : [])
         return try await deleteAll(in: TreeSelection(ranges), timeout)
     }
 
-    /// Deletes all paths that match, in steps of up to `Tree.Limits.operations` keys. A path that is put meanwhile may stay.
+    /// Deletes all paths that match a pattern, in batches of up to `Tree.Limits.operations` keys.
     ///
-    /// - Parameter timeout: bounds each step.
-    /// - Throws: `outcomeUnknown` with the number of deleted keys, if a later step fails.
+    /// A path that is written during the call may remain. The timeout applies to each batch.
+    ///
+    /// - Throws: `FlotillaError`. If some keys were already deleted, the code is `outcomeUnknown` and the message gives
+    ///   their number.
     @discardableResult
     public func deleteAll(_ pattern: TreePattern, timeout: Duration? = nil) async throws -> TreeDeletion {
         try await deleteAll(in: TreeSelection(pattern), timeout)
@@ -143,12 +148,14 @@ extension ClusterClient where Machine == Tree {
         return deletion
     }
 
-    /// Drops the history before a revision. A tree also does so by itself.
+    /// Discards the history before a revision. The tree also compacts its history automatically.
     public func compact(to revision: Int64, timeout: Duration? = nil) async throws {
         try await send(.compact(revision), as: "compact", timeout)
     }
 
-    /// Jumps to a higher revision, and drops the history. After a restore, this keeps revisions from being used twice.
+    /// Advances the tree to a higher revision, and discards the history.
+    ///
+    /// Call this method after a restore, so that the tree does not reuse revisions that clients have seen.
     public func raiseRevision(to revision: Int64, timeout: Duration? = nil) async throws {
         try await send(.raiseRevision(revision), as: "raiseRevision", timeout)
     }

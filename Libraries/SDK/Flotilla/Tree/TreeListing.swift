@@ -2,17 +2,20 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// Items of one revision, which are read a page at a time. It throws `compacted` if that revision is dropped meanwhile.
+/// The items of a tree at one revision, fetched one page at a time.
 public struct TreeListing: AsyncSequence, Sendable {
     let timeout: Duration?
     let makePages: @Sendable () throws -> TreePages
 
-    /// Reads the items one after the other.
+    /// An iterator over the items of a listing.
     public struct Iterator: AsyncIteratorProtocol {
         fileprivate let listing: TreeListing
         fileprivate var pages: TreePages?
         fileprivate var items: ArraySlice<Tree.Item> = []
 
+        /// Returns the next item, or `nil` after the last item.
+        ///
+        /// - Throws: `FlotillaError`, with `compacted` if the listing's revision is no longer in the history.
         public mutating func next() async throws -> Tree.Item? {
             if pages == nil { pages = try listing.makePages() }
             let timeout = listing.timeout
@@ -21,6 +24,7 @@ public struct TreeListing: AsyncSequence, Sendable {
         }
     }
 
+    /// Creates an iterator that starts a new listing.
     public func makeAsyncIterator() -> Iterator { Iterator(listing: self) }
 }
 

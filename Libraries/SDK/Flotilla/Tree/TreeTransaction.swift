@@ -3,9 +3,10 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// One attempt of a transaction. It reads at one revision, and sees its own writes.
+/// One attempt of a transaction, which reads a single revision and sees its own writes.
 ///
-/// An item that it has put has 0 as its version and its revisions. Owned keys go with their owner only at the commit.
+/// An uncommitted item has 0 as its version and revisions. Keys that depend on a deleted owner remain visible until the
+/// commit.
 public final class TreeTransaction {
     private var tree: ClusterClient<Tree>
     private let deadline: ContinuousClock.Instant
@@ -24,7 +25,7 @@ public final class TreeTransaction {
         self.deadline = deadline
     }
 
-    /// The item of a path; `nil` if it has no value.
+    /// Returns the item at a path, or `nil` if the path has no value.
     nonisolated(nonsending) public func get(_ path: TreePath) async throws -> Tree.Item? {
         let range = Tree.KeyRange(try path.checkedKey())
         if let place = places[path.key] { return Tree.Item(uncommitted: writes[place]) }
@@ -33,8 +34,10 @@ public final class TreeTransaction {
         return item
     }
 
-    /// The items that match, in the order of their keys. Any change of a key that begins with the pattern's text before its
-    /// first wildcard is a conflict.
+    /// Returns the items that match a pattern, in key order.
+    ///
+    /// The transaction then conflicts with a change to any key that starts with the text before the pattern's first
+    /// wildcard.
     nonisolated(nonsending) public func list(_ pattern: TreePattern) async throws -> [Tree.Item] {
         let selection = try TreeSelection(pattern)
         let stored = try await read(selection).filter { places[$0.key] == nil }
@@ -95,14 +98,13 @@ public final class TreeTransaction {
 }
 
 extension ClusterClient where Machine == Tree {
-    /// Reads and writes several paths as if nobody else used the tree meanwhile. All writes share one revision.
+    /// Runs a serializable transaction, and commits all its writes in one revision.
     ///
-    /// The closure runs again if others have changed what it has read, so it should have no other effects. If it throws,
-    /// nothing is written.
+    /// The closure runs again if data that it read has changed, so the closure must not have side effects. If the
+    /// closure throws, nothing is written. The timeout covers all attempts.
     ///
-    /// - Parameter timeout: bounds all attempts together.
-    /// - Throws: what the closure throws. `FlotillaError` with `timeout` if each attempt had a conflict. If the error's `fate`
-    ///   is `unknown`, the last attempt may be committed.
+    /// - Throws: The closure's error, or `FlotillaError`. The code is `timeout` if every attempt conflicted. If the
+    ///   error's `fate` is `unknown`, the last attempt may have been committed.
     @discardableResult
     nonisolated(nonsending) public func transaction<Value>(
         timeout: Duration? = nil, _ body: nonisolated(nonsending) (TreeTransaction) async throws -> Value

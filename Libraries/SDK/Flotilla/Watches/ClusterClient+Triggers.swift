@@ -3,15 +3,18 @@ import FlotillaMachines
 import FlotillaWire
 
 extension ClusterClient where Machine == Tree {
-    /// Handles each change of the paths that match at least once, in order. Of all processes that run a trigger of one name,
-    /// one gets the changes, and the others wait.
+    /// Calls a closure for each matching change, in order and at least once.
     ///
-    /// The tree stores the trigger's position whenever `handle` returns. A new trigger begins with the changes after its first
-    /// start. The call returns at a graceful shutdown.
+    /// Among the processes that run a trigger with the same name, only one receives changes. A new trigger receives the
+    /// changes made after its first start. At a graceful shutdown, the call cancels the closure and returns.
     ///
-    /// - Parameter lease: how long the others wait for a process that has died, as for `withLease`.
-    /// - Throws: what `handle` throws; the next process gets that change again. `FlotillaError` with `compacted` if the
-    ///   position is older than the history: `deleteTrigger` lets it begin anew.
+    /// - Parameters:
+    ///   - name: The name under which the tree stores the trigger's position.
+    ///   - pattern: The paths to watch.
+    ///   - lease: How long other processes wait before they take over from a failed process.
+    ///   - handle: Processes one change. The position advances after the closure returns.
+    /// - Throws: The closure's error, in which case the change is delivered again. `FlotillaError` with `compacted` if
+    ///   the position is no longer in the history; call `deleteTrigger` to reset the trigger.
     public func trigger(
         named name: String, on pattern: TreePattern, lease: Duration = .seconds(10),
         _ handle: @escaping @Sendable (Tree.Change) async throws -> Void
@@ -19,20 +22,17 @@ extension ClusterClient where Machine == Tree {
         let selection = try TreeSelection(pattern)
         try await untilGracefulShutdown { () -> Void in
             let tree = try await persistently { try await WatchOrigin(of: self, nil) }.tree
-            while true {
-                let held = try await persistently { try await HeldLease.grant(lease, by: tree) }
-                let run = TriggerRun(tree: tree, name: name, pattern: pattern, lease: held.lease)
-                do { try await held.run { _ in try await run.handleChanges(of: selection, handle) } } catch let lost
-                    as LeaseLost
-                {
-                    // The handler may have lost a lease of its own.
-                    guard lost.lease == held.lease else { throw lost }
-                }
+            let held = try await persistently { try await HeldLease.grant(lease, by: tree) }
+            try await held.runRestarting { lease in
+                let run = TriggerRun(tree: tree, name: name, pattern: pattern, lease: lease)
+                try await run.handleChanges(of: selection, handle)
             }
         }
     }
 
-    /// Forgets the position of a trigger, and returns whether there was one. Stop the processes that run it first.
+    /// Deletes a trigger's position, and returns whether the trigger existed.
+    ///
+    /// First stop all processes that run the trigger.
     @discardableResult
     public func deleteTrigger(named name: String, timeout: Duration? = nil) async throws -> Bool {
         try await send(.deleteTrigger(name), as: "deleteTrigger", timeout).outcome.keyCount > 0

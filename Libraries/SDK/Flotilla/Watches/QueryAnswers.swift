@@ -9,12 +9,13 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
     fileprivate let cluster: ClusterClient<Machine>
     fileprivate let query: Machine.Query
 
-    /// Waits for one answer after the other.
+    /// An iterator over the results of a query.
     public struct Iterator: AsyncIteratorProtocol, Sendable {
         fileprivate let query: Machine.Query
         fileprivate var poller: ClusterPoller<Machine>
         fileprivate var last: ByteBuffer?
 
+        /// Waits for a result that differs from the previous result. Returns `nil` at a graceful shutdown.
         public mutating func next() async throws -> Machine.Answer? {
             let result = try await untilGracefulShutdown { [self] in
                 var copy = self
@@ -37,13 +38,15 @@ public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
         }
     }
 
+    /// Creates an iterator that starts with the current result.
     public func makeAsyncIterator() -> Iterator { Iterator(query: query, poller: ClusterPoller(of: cluster)) }
 }
 
 extension ClusterClient {
-    /// The answer to a query now, and again whenever its bytes differ. It may skip answers, but never goes back in time.
+    /// Returns a sequence that yields a query's current result, and a new result whenever the encoded result changes.
     ///
-    /// The sequence waits while the cluster is out of reach, and ends at a graceful shutdown. It throws if the cluster is
-    /// deleted, the query is refused, or the task is cancelled.
+    /// The sequence can skip results, but never yields an older result after a newer result. The sequence waits during
+    /// an outage and finishes at a graceful shutdown. Iteration throws if the cluster is deleted, the query is rejected
+    /// or the task is cancelled.
     public func answers(to query: Machine.Query) -> QueryAnswers<Machine> { QueryAnswers(cluster: self, query: query) }
 }

@@ -3,27 +3,32 @@ import FlotillaMachines
 import Synchronization
 
 extension TreeProjection {
-    /// How the value of a path has changed. `nil` stands for no value, and for one that can't be decoded.
+    /// A change of one value in a projection.
     public struct Change: Sendable {
+        /// The path that changed.
         public let path: TreePath
+        /// The previous value, or `nil` if the value was absent or could not be decoded.
         public let old: Value?
+        /// The new value, or `nil` if the value was deleted or cannot be decoded.
         public let new: Value?
     }
 
-    /// The changes of a projection, in batches that each lead to a whole revision.
+    /// The changes of a projection, in batches that each end at a complete revision.
     public struct Changes: AsyncSequence, Sendable {
         let projection: TreeProjection
 
-        /// Waits for one batch after the other.
+        /// An iterator over the batches of changes.
         public struct Iterator: AsyncIteratorProtocol {
             fileprivate let inbox: Inbox
 
+            /// Waits for the next batch, and returns `nil` when the sequence has finished.
             public mutating func next() async -> [Change]? {
                 // Waiting throws nothing.
                 try? await untilGracefulShutdown { [inbox] in await inbox.next() } ?? nil
             }
         }
 
+        /// Creates an iterator that starts with the projection's current values.
         public func makeAsyncIterator() -> Iterator { Iterator(inbox: projection.makeInbox()) }
     }
 

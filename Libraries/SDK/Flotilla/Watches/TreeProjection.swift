@@ -3,7 +3,9 @@ import FlotillaMachines
 import FlotillaWire
 import Synchronization
 
-/// A table in this process that follows a part of a tree. It always shows a whole revision, which may be an old one.
+/// An automatically updated, in-memory cache of the decoded values that match a pattern.
+///
+/// Create a projection with `withProjection`. A projection always shows one complete revision, which may be stale.
 public final class TreeProjection<Value: Sendable>: Sendable {
     /// The new values of some paths; `nil` for those that have gone.
     private typealias Updates = [(path: TreePath, value: Result<Value, any Error>?)]
@@ -39,19 +41,22 @@ public final class TreeProjection<Value: Sendable>: Sendable {
         self.transform = transform
     }
 
+    /// The value at a path, or `nil` if the value is absent or cannot be decoded.
     public subscript(path: TreePath) -> Value? { state.withLock { $0.values[path] } }
 
-    /// All values, of one revision.
+    /// All decoded values, at a single revision.
     public var values: [TreePath: Value] { state.withLock { $0.values } }
 
     /// The paths that are missing from `values` because they can't be decoded, each with its error.
     public var unreadable: [TreePath: any Error] { state.withLock { $0.unreadable } }
 
-    /// The revision that it shows. While only other paths change, it follows about once a second.
+    /// The revision that the projection shows. If only other paths change, the revision advances about once a second.
     public var revision: Int64 { state.withLock { $0.revision } }
 
-    /// The table has every change that is older than this. The leader confirms that every five to ten seconds, so an age
-    /// above fifteen seconds means that the projection is cut off or behind.
+    /// An upper bound on how stale the projection is.
+    ///
+    /// The leader confirms the projection every 5 to 10 seconds. An age above 15 seconds means that the projection is
+    /// disconnected or lagging.
     public var age: Duration {
         state.withLock { state in
             state.updateAge()
@@ -59,10 +64,11 @@ public final class TreeProjection<Value: Sendable>: Sendable {
         }
     }
 
-    /// The values that it has now, and then what changes. A slow loop gets the changes of a path as one. After a compaction
-    /// all paths count as changed.
+    /// A sequence of the current values, followed by batches of changes.
     ///
-    /// The sequence ends with the projection, when its task is cancelled, and at a graceful shutdown.
+    /// If the reader is slow, changes to the same path are merged. After a reload caused by compaction, all paths are
+    /// reported as changed. The sequence finishes when `withProjection` exits, when its task is cancelled, and at a
+    /// graceful shutdown.
     public var changes: Changes { Changes(projection: self) }
 
     func makeInbox() -> Inbox {
@@ -81,10 +87,17 @@ public final class TreeProjection<Value: Sendable>: Sendable {
         }
     }
 
-    /// Waits until it shows a revision or a later one, such as the one that a put has returned.
-    ///
-    /// - Throws: `FlotillaError` with `timeout`; `CancellationError`.
+    /// Another name for `wait(forRevision:timeout:)`.
+    @_documentation(visibility: internal)
     public func waitFor(_ wanted: Int64, timeout: Duration? = nil) async throws {
+        try await wait(forRevision: wanted, timeout: timeout)
+    }
+
+    /// Waits until the projection has reached a revision. To read your own write, pass the revision that `put`
+    /// returned.
+    ///
+    /// - Throws: `FlotillaError` with `timeout`, or `CancellationError`.
+    public func wait(forRevision wanted: Int64, timeout: Duration? = nil) async throws {
         guard revision < wanted else { return }
         let (signal, deadline) = (Signal(), tree.deadline(after: timeout))
         let number = state.withLock { state in
@@ -173,8 +186,22 @@ public final class TreeProjection<Value: Sendable>: Sendable {
 }
 
 extension ClusterClient where Machine == Tree {
-    /// Runs work with a table of the paths that match, whose values are decoded from JSON.
+    /// Runs a closure on the caller's actor with a ``TreeProjection`` of the JSON values that match a pattern.
+    ///
+    /// The projection is loaded before the closure starts. The timeout applies to each page of that initial load.
+    ///
+    /// - Throws: The closure's error, or `FlotillaError` if the projection cannot be loaded or updated. A failed update
+    ///   cancels the closure, but does not undo the closure's commands.
     @discardableResult
+    nonisolated(nonsending) public func withProjection<Value: Decodable & Sendable, Output: Sendable>(
+        of pattern: TreePattern, as type: Value.Type, timeout: Duration? = nil,
+        _ work: nonisolated(nonsending) (TreeProjection<Value>) async throws -> Output
+    ) async throws -> Output {
+        try await withProjection(of: pattern, decoding: { try $0.json(Value.self) }, timeout: timeout, work)
+    }
+
+    /// The form for a `@Sendable` closure, which earlier releases provided.
+    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func withProjection<Value: Decodable & Sendable, Output: Sendable>(
         of pattern: TreePattern, as type: Value.Type, timeout: Duration? = nil,
         _ work: @escaping @Sendable (TreeProjection<Value>) async throws -> Output
@@ -182,15 +209,35 @@ extension ClusterClient where Machine == Tree {
         try await withProjection(of: pattern, decoding: { try $0.json(Value.self) }, timeout: timeout, work)
     }
 
-    /// Runs work with a table of the paths that match. The table is filled before, and follows the tree until the work ends.
+    /// Runs a closure with a ``TreeProjection`` whose values are decoded by your own function.
     ///
-    /// - Parameter timeout: bounds each page of the first listing.
-    /// - Throws: what `work` throws. `FlotillaError` if the table can't follow any more, for example because the cluster was
-    ///   deleted; the work is cancelled then.
+    /// - Parameters:
+    ///   - pattern: The paths to cache.
+    ///   - transform: Decodes an item. If this function throws, the path is listed in `unreadable`.
+    ///   - timeout: The time limit for each page of the initial load.
+    ///   - work: The closure, which runs on the caller's actor after the initial load.
+    /// - Throws: The closure's error, or `FlotillaError` if the projection cannot be loaded or updated. A failed update
+    ///   cancels the closure, but does not undo the closure's commands.
     @discardableResult
+    nonisolated(nonsending) public func withProjection<Value: Sendable, Output: Sendable>(
+        of pattern: TreePattern, decoding transform: @escaping @Sendable (Tree.Item) throws -> Value,
+        timeout: Duration? = nil, _ work: nonisolated(nonsending) (TreeProjection<Value>) async throws -> Output
+    ) async throws -> Output {
+        try await lending(work, on: #isolation) { try await project(pattern, transform, timeout, $0) }
+    }
+
+    /// The form for a `@Sendable` closure, which earlier releases provided.
+    @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func withProjection<Value: Sendable, Output: Sendable>(
         of pattern: TreePattern, decoding transform: @escaping @Sendable (Tree.Item) throws -> Value,
         timeout: Duration? = nil,
+        _ work: @escaping @Sendable (TreeProjection<Value>) async throws -> Output
+    ) async throws -> Output {
+        try await project(pattern, transform, timeout, work)
+    }
+
+    private func project<Value: Sendable, Output: Sendable>(
+        _ pattern: TreePattern, _ transform: @escaping @Sendable (Tree.Item) throws -> Value, _ timeout: Duration?,
         _ work: @escaping @Sendable (TreeProjection<Value>) async throws -> Output
     ) async throws -> Output {
         let projection = TreeProjection(

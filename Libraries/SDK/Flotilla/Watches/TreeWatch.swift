@@ -2,10 +2,9 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// Each change of some keys, once and in order. Each loop over it starts at its beginning.
+/// A sequence that delivers each change of the watched keys exactly once and in order.
 ///
-/// It waits while the cluster is out of reach, and ends at a graceful shutdown. It throws `FlotillaError` with `compacted` if
-/// its reader falls behind the tree's history, and `CancellationError` if its task is cancelled.
+/// The sequence waits during an outage, and finishes at a graceful shutdown.
 public struct TreeWatch: AsyncSequence, Sendable {
     /// The revision after which the changes begin.
     public let revision: Int64
@@ -13,15 +12,20 @@ public struct TreeWatch: AsyncSequence, Sendable {
     fileprivate let selection: TreeSelection
     fileprivate let startsWithItems: Bool
 
-    /// Waits for one change after the other.
+    /// An iterator over the changes of a watch.
     public struct Iterator: AsyncIteratorProtocol {
         fileprivate let cursor: WatchCursor
         /// `nil` once the items are read.
         fileprivate var items: TreePages?
         fileprivate var changes: ArraySlice<Tree.Change> = []
 
+        /// Waits for the next change. Returns `nil` at a graceful shutdown.
+        ///
+        /// - Throws: `FlotillaError`, with `compacted` if unread changes are no longer in the history.
+        ///   `CancellationError` if the task is cancelled.
         public mutating func next() async throws -> Tree.Change? {
             try Task.checkCancellation()
+            guard acceptsNewWork else { return nil }
             while changes.isEmpty {
                 let next = try await untilGracefulShutdown { [cursor, items] () -> ([Tree.Change], TreePages?) in
                     guard var items else { return (try await cursor.next().changes, nil) }
@@ -35,6 +39,7 @@ public struct TreeWatch: AsyncSequence, Sendable {
         }
     }
 
+    /// Creates an iterator that starts at the beginning of the watch.
     public func makeAsyncIterator() -> Iterator {
         Iterator(
             cursor: WatchCursor(origin, selection, from: Tree.Position(revision: revision + 1), wantsProgress: false),
@@ -43,19 +48,25 @@ public struct TreeWatch: AsyncSequence, Sendable {
 }
 
 extension ClusterClient where Machine == Tree {
-    /// Watches the paths that match.
+    /// Watches the paths that match a pattern.
     ///
     /// - Parameters:
-    ///   - revision: the changes begin after it. By default it is the newest.
-    ///   - startingWithItems: whether the items of that revision come first, as changes without `old`, by ascending keys.
-    ///   - timeout: bounds this call, and not the watch.
+    ///   - pattern: The paths to watch.
+    ///   - revision: The revision after which the watch starts. The default is the current revision.
+    ///   - startingWithItems: Whether the watch first delivers the items of that revision, in key order, as changes
+    ///     without an `old` value.
+    ///   - timeout: The time limit for starting the watch.
+    /// - Throws: `FlotillaError`, with `compacted` if the revision is too old, or `invalidArgument` if the revision
+    ///   does not exist.
     public func watch(
         _ pattern: TreePattern, after revision: Int64? = nil, startingWithItems: Bool = false, timeout: Duration? = nil
     ) async throws -> TreeWatch {
         try await watch(TreeSelection(pattern), revision, startingWithItems, timeout)
     }
 
-    /// The same for the keys from `start` on that are below `end`. They need not be paths.
+    /// Watches the keys that are at least `start` and less than `end`.
+    ///
+    /// The keys do not have to be paths. If `end` is `nil`, the range has no upper bound.
     public func watch(
         from start: some ByteConvertible, to end: (any ByteConvertible)?, after revision: Int64? = nil,
         startingWithItems: Bool = false, timeout: Duration? = nil

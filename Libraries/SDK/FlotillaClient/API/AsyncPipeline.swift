@@ -4,29 +4,35 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// A pipeline for tasks: `submit` suspends while too many commands are open, and the results are an asynchronous
-/// sequence of batches.
+/// A pipeline that keeps many commands in flight, and reports their results as an asynchronous sequence.
 ///
-/// A command is open until its notification has been taken from the sequence, so notifications can't pile up. One task
-/// must therefore take notifications while another one submits. If none does, `submit` suspends at the limit until its
-/// task is cancelled.
+/// A command is outstanding until you have read its notification, and `submit` suspends while too many commands are
+/// outstanding. Submit commands in one task, and read ``notifications`` in another task.
+///
+/// During a graceful shutdown, the pipeline closes if either task waits for longer than the pipeline's timeout.
+/// `submit` then throws `CancellationError`, and the sequence finishes after the results of all submitted commands.
 public final class AsyncPipeline<Machine: StateMachine>: Sendable {
     private let gate: PipelineGate<Machine>
     private let pipeline: Pipeline<Machine>
 
     init(_ cluster: ClusterClient<Machine>, openCommands: Int, openBytes: Int, timeout: Duration?) {
-        let gate = PipelineGate<Machine>(countLimit: openCommands, byteLimit: openBytes)
+        let gate = PipelineGate<Machine>(
+            countLimit: openCommands, byteLimit: openBytes,
+            shutdownLimit: timeout ?? cluster.client.configuration.timeout)
         self.gate = gate
         pipeline = Pipeline(cluster, timeout: timeout) { gate.deliver($0) }
     }
 
     deinit { gate.finish() }
 
-    /// Submits a command, and suspends before that until there is room.
+    /// Submits a command, and first waits if too many commands are outstanding.
     ///
-    /// - Parameter correlation: a number that the notification repeats. No two open commands may have the same.
-    /// - Throws: `CancellationError` if the task is cancelled while it waits; `FlotillaError` with `tooLarge` or
-    ///   `shuttingDown`. The command was not submitted then.
+    /// - Parameters:
+    ///   - command: The command to apply.
+    ///   - correlation: A number that identifies the command in its notification. The number must be unique among
+    ///     outstanding commands.
+    /// - Throws: `CancellationError` if the task is cancelled or a graceful shutdown has closed the pipeline, or
+    ///   `FlotillaError` with `tooLarge` or `shuttingDown`. In all these cases, the command was not submitted.
     public func submit(_ command: Machine.Command, correlation: UInt64) async throws {
         var item = ByteBuffer()
         CommandItem.append(hasSession: pipeline.hasSession, into: &item) { command.encode(into: &$0) }
@@ -39,18 +45,21 @@ public final class AsyncPipeline<Machine: StateMachine>: Sendable {
         }
     }
 
-    /// Ends the sequence after the notification of the last open command. No command may be submitted after this. It also
-    /// ends if the pipeline is released.
+    /// Finishes ``notifications`` after the results of the outstanding commands.
+    ///
+    /// Do not submit commands after this call. Releasing the pipeline also finishes the sequence.
     public func finish() { gate.finish() }
 
-    /// The notifications, in batches. Only one task may take them.
+    /// The results of the commands, in batches. Only one task may read the sequence.
     public var notifications: Notifications { Notifications(gate: gate, pipeline: pipeline) }
 
+    /// The results of a pipeline's commands, in batches.
     public struct Notifications: AsyncSequence, Sendable {
         let gate: PipelineGate<Machine>
         /// Keeps the pipeline alive, so that all open commands are notified.
         let pipeline: Pipeline<Machine>
 
+        /// An iterator over the batches of results.
         public struct AsyncIterator: AsyncIteratorProtocol {
             let gate: PipelineGate<Machine>
             let pipeline: Pipeline<Machine>
@@ -58,17 +67,18 @@ public final class AsyncPipeline<Machine: StateMachine>: Sendable {
             public mutating func next() async -> NotificationBatch<Machine>? { await gate.next() }
         }
 
+        /// Creates an iterator. Only one task may read the sequence.
         public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(gate: gate, pipeline: pipeline) }
     }
 }
 
 extension ClusterClient {
-    /// Makes a pipeline whose notifications are an asynchronous sequence.
+    /// Creates a pipeline whose results are an asynchronous sequence.
     ///
     /// - Parameters:
-    ///   - openCommands: how many commands may be open, that is, submitted but not yet taken as notifications.
-    ///   - openBytes: how many bytes of commands may be open; a single longer command may be, too.
-    ///   - timeout: the limit for each command, counted from its submission; `nil` for `ClientConfiguration.timeout`.
+    ///   - openCommands: The maximum number of commands whose notifications have not been read yet.
+    ///   - openBytes: The maximum total size of these commands. A single command can exceed this limit.
+    ///   - timeout: The time limit for each command from its submission, or `nil` for the client's timeout.
     public func pipeline(
         openCommands: Int = 1_024, openBytes: Int = 8 << 20, timeout: Duration? = nil
     ) -> AsyncPipeline<Machine> {

@@ -2,7 +2,7 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// What a cluster sends to the client's session unasked.
+/// A notification that a cluster pushes to the client's session.
 public enum SessionMessage<Machine: StateMachine>: Sendable {
     /// A message of the state machine (`Effects.send`).
     case message(Machine.Message, mark: MessageMark)
@@ -11,7 +11,7 @@ public enum SessionMessage<Machine: StateMachine>: Sendable {
     /// Messages may be missing here: the connection or the leader has changed, or too many messages were waiting to be
     /// taken.
     case interrupted
-    /// The client has opened a new session, since the old one ended. Messages to the old one are lost.
+    /// The session expired and the client opened a new session. Messages to the old session are lost.
     case sessionChanged(SessionID)
 }
 
@@ -32,33 +32,49 @@ extension SessionMessage {
     }
 }
 
-/// The messages of a cluster to the client's session, in the order of their arrival.
+/// The messages of a cluster to the client's session, in order of arrival.
 ///
-/// A leader sends each message at most once. A message can be lost, or come again from the next leader, when the leader
-/// changes. It is lost when the connection is, and when 8,192 messages are waiting to be taken
-/// (`ClientCounters.droppedMessages`). `interrupted` and `sessionChanged` are never lost, but one may stand for several.
+/// A leader change can lose or duplicate messages. Messages are also lost when the connection fails, or when 8,192
+/// unread messages have accumulated. `interrupted` and `sessionChanged` are never lost, but consecutive notifications
+/// can be merged.
+///
+/// The sequence finishes at a graceful shutdown, when its task is cancelled, and when the client is shut down.
 public struct SessionMessages<Machine: StateMachine>: AsyncSequence, Sendable {
     let inbox: SessionInbox
     let arrivals: AsyncStream<Void>
+    fileprivate var endsAtGracefulShutdown = true
 
+    /// The same sequence for a reader that serves the whole client, and must outlive the service that started the reader.
+    package var ignoringGracefulShutdown: Self { Self(inbox: inbox, arrivals: arrivals, endsAtGracefulShutdown: false) }
+
+    /// An iterator over the messages of a session.
     public struct Iterator: AsyncIteratorProtocol {
         let inbox: SessionInbox
         var arrivals: AsyncStream<Void>.Iterator
+        let endsAtGracefulShutdown: Bool
 
-        /// Waits for the next message. Returns `nil` if the client was shut down or the task is cancelled.
+        /// Waits for the next message, and returns `nil` when the sequence has finished.
         ///
-        /// - Throws: `FlotillaError` with `malformed` for a message that can't be decoded; later ones can still be
-        ///   taken. With `unknownCluster`, once, if the cluster is gone, or with `forbidden` if the client may not write to it
-        ///   any more; after that it returns `nil`.
+        /// - Throws: `FlotillaError` with `malformed` if a message cannot be decoded; later messages can still be read.
+        ///   The code is `unknownCluster` if the cluster was deleted, or `forbidden` if the client lost its write
+        ///   permission; the sequence then finishes.
         public mutating func next() async throws(FlotillaError) -> SessionMessage<Machine>? {
-            while await arrivals.next() != nil {
+            while await nextArrival() != nil {
                 if let raw = inbox.take(), let message = try SessionMessage<Machine>(raw) { return message }
             }
             return nil
         }
+
+        private mutating func nextArrival() async -> Void? {
+            guard endsAtGracefulShutdown else { return await arrivals.next() }
+            return await untilGracefulShutdown(interrupt: inbox.finish) { await arrivals.next() }
+        }
     }
 
-    public func makeAsyncIterator() -> Iterator { Iterator(inbox: inbox, arrivals: arrivals.makeAsyncIterator()) }
+    /// Creates an iterator. Only one task may read the sequence.
+    public func makeAsyncIterator() -> Iterator {
+        Iterator(inbox: inbox, arrivals: arrivals.makeAsyncIterator(), endsAtGracefulShutdown: endsAtGracefulShutdown)
+    }
 }
 
 /// A message to a session, not decoded yet.

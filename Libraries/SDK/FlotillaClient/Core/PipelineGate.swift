@@ -25,33 +25,44 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
         var batches = Deque<Batch>()
         var consumer: CheckedContinuation<Batch?, Never>?
         var isFinished = false
+        /// Whether a graceful shutdown has ended the sequence. A later command would never be notified.
+        var isClosed = false
     }
 
     private let state: Mutex<State>
+    private let shutdownLimit: Duration
 
-    init(countLimit: Int, byteLimit: Int) {
+    /// - Parameter shutdownLimit: How long a submitter or the consumer waits during a graceful shutdown.
+    init(countLimit: Int, byteLimit: Int, shutdownLimit: Duration) {
         state = Mutex(State(countLimit: countLimit, byteLimit: byteLimit))
+        self.shutdownLimit = shutdownLimit
     }
 
-    /// Waits for room in order, and takes it.
+    /// Reserves capacity for a command. Submitters that have to wait are admitted in order.
     func acquire(_ correlation: UInt64, bytes: Int) async throws {
         try Task.checkCancellation()
-        let ticket = state.withLock { state in
+        let ticket: UInt64? = state.withLock { state in
+            if state.admit(correlation, bytes) { return nil }
             state.nextTicket += 1
             return state.nextTicket
         }
+        guard let ticket else { return }
+        try await limitingAtGracefulShutdown(to: shutdownLimit, interrupt: close) {
+            try await waitForCapacity(ticket, correlation, bytes)
+        }
+    }
+
+    private func waitForCapacity(_ ticket: UInt64, _ correlation: UInt64, _ bytes: Int) async throws {
         let entered = await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
-                let admitted = state.withLock { state in
-                    if state.submitters.isEmpty, state.hasRoom(bytes) {
-                        state.take(correlation, bytes)
-                        return true
-                    }
+                let admitted: Bool? = state.withLock { state in
+                    if state.isClosed { return false }
+                    if state.admit(correlation, bytes) { return true }
                     state.submitters.append(
                         Submitter(ticket: ticket, correlation: correlation, bytes: bytes, continuation: continuation))
-                    return false
+                    return nil
                 }
-                if admitted { continuation.resume(returning: true) } else if Task.isCancelled { cancel(ticket) }
+                if let admitted { continuation.resume(returning: admitted) } else if Task.isCancelled { cancel(ticket) }
             }
         } onCancel: {
             cancel(ticket)
@@ -101,8 +112,22 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
         consumer?.resume(returning: nil)
     }
 
+    /// Rejects waiting and future submitters, and ends the sequence after the notifications of the open commands.
+    private func close() {
+        let rejected = state.withLock { state in
+            state.isClosed = true
+            return exchange(&state.submitters, with: [])
+        }
+        for submitter in rejected { submitter.continuation.resume(returning: false) }
+        finish()
+    }
+
     /// The next batch; `nil` at the end of the sequence.
     func next() async -> Batch? {
+        await limitingAtGracefulShutdown(to: shutdownLimit, interrupt: close) { await waitForBatch() }
+    }
+
+    private func waitForBatch() async -> Batch? {
         let batch = await withTaskCancellationHandler {
             await withCheckedContinuation { (continuation: CheckedContinuation<Batch?, Never>) in
                 let ready: Batch?? = state.withLock { state in
@@ -147,6 +172,13 @@ extension PipelineGate.State {
 
     fileprivate func hasRoom(_ bytes: Int) -> Bool {
         openBytes.isEmpty || (openBytes.count < countLimit && totalBytes + bytes <= byteLimit)
+    }
+
+    /// Reserves capacity if that is possible without waiting.
+    fileprivate mutating func admit(_ correlation: UInt64, _ bytes: Int) -> Bool {
+        guard !isClosed, submitters.isEmpty, hasRoom(bytes) else { return false }
+        take(correlation, bytes)
+        return true
     }
 
     fileprivate mutating func take(_ correlation: UInt64, _ bytes: Int) {

@@ -1,0 +1,36 @@
+/// Lends a closure of the caller to code that runs the closure in a child task.
+///
+/// Work under a lock needs its own task, so that the work can be cancelled without cancelling the caller. Only the closure
+/// runs on the caller's actor. `body` does not, so a busy actor delays neither renewals nor cancellation.
+///
+/// - Parameter body: Must not call the closure concurrently, and must wait for each call to finish.
+func lending<Input: Sendable, Output: Sendable>(
+    _ closure: nonisolated(nonsending) (Input) async throws -> Output, on actor: isolated (any Actor)?,
+    to body: @Sendable (@escaping @Sendable (Input) async throws -> Output) async throws -> Output
+) async throws -> Output {
+    try await withoutActuallyEscaping(closure) { closure in
+        let lent = CallerClosure(closure)
+        // A finished child task can retain its captures for a moment, which would count as an escape.
+        defer { lent.release() }
+        return try await body { [target = actor] input in try await lent.call(with: input, on: target) }
+    }
+}
+
+/// `@unchecked Sendable` is safe because the caller is suspended while its closure is lent, calls never overlap, and each
+/// call runs on the caller's actor.
+private final class CallerClosure<Input: Sendable, Output: Sendable>: @unchecked Sendable {
+    typealias Closure = nonisolated(nonsending) (Input) async throws -> Output
+
+    private var closure: Closure?
+
+    init(_ closure: @escaping Closure) { self.closure = closure }
+
+    func call(with input: Input, on actor: isolated (any Actor)?) async throws -> Output {
+        guard let closure else { preconditionFailure("a closure was called after its caller had resumed") }
+        // The lock or lease may have been lost while this task was waiting for the actor.
+        try Task.checkCancellation()
+        return try await closure(input)
+    }
+
+    func release() { closure = nil }
+}
