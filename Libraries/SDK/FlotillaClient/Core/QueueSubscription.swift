@@ -68,7 +68,7 @@ final class QueueSubscription: Sendable {
 
     /// Receives messages until the sequence ends.
     func receiveAll(_ messages: SessionMessages<Queue>) async {
-        var iterator = messages.makeAsyncIterator()
+        var iterator = messages.ignoringGracefulShutdown.makeAsyncIterator()
         var end: Result<Void, FlotillaError> = .success(())
         while true {
             do throws(FlotillaError) {

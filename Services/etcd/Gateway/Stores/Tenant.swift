@@ -98,7 +98,7 @@ final class Tenant: Sendable {
         repeat {
             do {
                 let link = try await findCluster()
-                let messages = try await link.tree.messages().messages
+                let messages = try await link.tree.messages().messages.ignoringGracefulShutdown
                 let announcement = Tree.Command.announce(try link.members.own.encoded())
                 _ = try await link.process(announcement)
                 logger.info("the store is served at \(port.url)")
