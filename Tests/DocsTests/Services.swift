@@ -6,7 +6,7 @@ struct Mailer: Service {
     let store: StoreService
 
     func run() async throws {
-        try await store.waitForLeader()
+        guard try await store.waitUntilReady() else { return }
         let mails = try await store.client.create("mails", of: Queue.self, lease: .seconds(10))
         for try await mail in mails.jobs() {
             print("sending \(mail.string)")
@@ -20,7 +20,7 @@ struct Janitor: Service {
     let store: StoreService
 
     func run() async throws {
-        try await store.waitForLeader()
+        guard try await store.waitUntilReady() else { return }
         let locks = try await store.client.create("locks", of: Locks.self, lease: .seconds(5))
         try await locks.lead("janitor") { _ in
             while true {

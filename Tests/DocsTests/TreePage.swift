@@ -15,6 +15,13 @@ enum TreePage {
         for try await change in try await tree.watch("/stock/**") { print(change.path, change.new?.string ?? "gone") }
     }
 
+    static func register(tree: ClusterClient<Tree>, name: String, serve: () async throws -> Void) async throws {
+        try await tree.keepLease(.seconds(10)) { lease in
+            try await tree.put("/workers/\(name)", "10.0.0.7:80", lifetime: .lease(lease))
+            try await serve()
+        }
+    }
+
     static func more(
         tree: ClusterClient<Tree>, name: String, serve: @escaping @Sendable () async throws -> Void
     ) async throws {
