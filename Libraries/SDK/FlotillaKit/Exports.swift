@@ -9,11 +9,15 @@
 // (swift-metrics) and `ClientRequest` (gRPC). Exporting any type of a module also exports that module's extensions.
 @_exported import protocol Flotilla.ByteContent
 @_exported import protocol Flotilla.ByteConvertible
+@_exported import typealias Flotilla.FencingToken
+@_exported import protocol Flotilla.FlotillaFailure
 @_exported import struct Flotilla.KeyValueListing
 @_exported import struct Flotilla.LeaseLost
 @_exported import struct Flotilla.LockHolder
 @_exported import struct Flotilla.LockLost
 @_exported import struct Flotilla.QueryAnswers
+@_exported import struct Flotilla.QueueDeadLetter
+@_exported import struct Flotilla.QueueDeadLetters
 @_exported import struct Flotilla.QueueJob
 @_exported import struct Flotilla.QueueJobs
 @_exported import enum Flotilla.TreeCondition
