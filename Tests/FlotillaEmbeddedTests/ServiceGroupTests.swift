@@ -90,20 +90,19 @@ import Testing
 
     @Test func `a worker can be stopped before its store is ready`() async throws {
         let store = try store(nodes: 2)
-        try await shutDown(store, after: "waiting for store") {
-            try await store.waitForLeader()
+        try await shutDown(store, after: "waiting for store") { [log] in
+            guard try await store.waitUntilReady() else { return log.add("stopped before ready") }
             for try await mail in try await store.client.create("mails", of: Queue.self).jobs() {
                 try await mail.settle()
             }
-            #expect(try await !store.waitUntilReady())
         }
-        #expect(log.contain("cluster mails may not exist"))
+        #expect(log.contain("stopped before ready"))
     }
 
-    @Test func `create reports its failure during a shutdown that interrupted no wait for readiness`() async throws {
+    @Test func `create reports its failure during a shutdown`() async throws {
         let store = try store(nodes: 2)
         try await shutDown(store, after: "waiting for store") {
-            try await gracefulShutdown()
+            try await store.waitForLeader()
             await #expect(throws: FlotillaError.self) {
                 try await store.client.create("mails", of: Queue.self, timeout: .milliseconds(100))
             }

@@ -46,7 +46,7 @@ struct Background: Service {
     let work: @Sendable (StoreService) async throws -> Void
 
     func run() async throws {
-        try await store.waitForLeader()
+        guard try await store.waitUntilReady() else { return }
         while !Task.isShuttingDownGracefully, !Task.isCancelled {
             do { try await work(store) } catch let error as FlotillaError {
                 logger.warning("\(error)")

@@ -2,7 +2,6 @@ import FlotillaClient
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
-import Logging
 import NIOCore
 
 extension FlotillaClient {
@@ -17,10 +16,6 @@ extension FlotillaClient {
     ///
     /// Several processes can make this call at the same time. If the cluster exists, the call takes one request and
     /// needs no administrative permission.
-    ///
-    /// If a graceful shutdown has interrupted the wait for an embedded node that was never ready, a retryable error is
-    /// logged instead of thrown, so that the stopping service can exit normally. The cluster may not exist in that
-    /// case.
     ///
     /// - Parameters:
     ///   - name: The cluster's name.
@@ -40,16 +35,9 @@ extension FlotillaClient {
     ) async throws -> ClusterClient<Machine> {
         let machine = machine ?? Machine.registryName
         let cluster: ClusterClient<Machine> = try self.cluster(name, machine: machine, lease: lease)
-        let found: String
-        do {
-            found = try await findOrStartCluster(
-                cluster.name, machine: machine, settings: settings, on: try nodes.map { try NodeName($0) },
-                size: Self.membersByDefault, timeout: timeout)
-        } catch let error as FlotillaError where abandonedStart.explains(error) {
-            configuration.logger.warning(
-                "cluster \(name) may not exist, because the shutdown began before the node was ready: \(error)")
-            return cluster
-        }
+        let found = try await findOrStartCluster(
+            cluster.name, machine: machine, settings: settings, on: try nodes.map { try NodeName($0) },
+            size: Self.membersByDefault, timeout: timeout)
         guard found == machine else {
             throw FlotillaError(
                 .invalidArgument, "there is a cluster \(name) already, with the state machine '\(found)'")

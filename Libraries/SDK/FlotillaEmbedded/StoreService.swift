@@ -224,9 +224,7 @@ public final class StoreService: Service {
     /// - Throws: The error that stopped the node, or `CancellationError`.
     @discardableResult
     public func waitUntilReady() async throws -> Bool {
-        let isReady = try await untilGracefulShutdown { try await self.pollForLeader() } != nil
-        client.abandonedStart.record(isReady: isReady)
-        return isReady
+        try await untilGracefulShutdown { try await self.pollForLeader() } != nil
     }
 
     /// Waits until the node is ready or a graceful shutdown begins.
