@@ -10,7 +10,7 @@ enum ClientPage {
         await client.shutdown()
     }
 
-    static func retry(_ visits: ClusterClient<Counter>) async throws {
+    static func retry(_ visits: ClusterClient<CounterMachine>) async throws {
         do { try await visits.add(1) } catch let error as any FlotillaFailure {
             guard error.isRetryable, error.fate == .notApplied else { throw error }
             try await visits.add(1)

@@ -14,7 +14,7 @@ enum Programs {
         let hosts = ["127.0.0.1:7411", "127.0.0.1:7412", "127.0.0.1:7413"]
         let store = try StoreService(at: own, among: hosts, in: "data-\(own)", of: Usernames.self)
         let running = Task { try await store.run() }  // or add `store` to your ServiceGroup
-        try await store.waitForLeader()
+        try await store.waitUntilReady()
         let names = store.cluster(of: Usernames.self)
         print(try await names.process(.claim(name: "anna")).reply)  // true in one process only
         try await running.value
@@ -37,7 +37,7 @@ enum Programs {
 
         var app = Application(router: router, configuration: .init(address: .hostname(port: 8080 + number)))
         app.addServices(store)
-        app.beforeServerStarts { try await store.waitForLeader() }
+        app.beforeServerStarts { try await store.waitUntilReady() }
         try await app.runService()
     }
 

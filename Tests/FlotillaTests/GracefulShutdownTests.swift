@@ -22,7 +22,7 @@ import Testing
         return notes.all
     }
 
-    enum Wait: CaseIterable { case messages, watch, answers, changes, jobs, lead, trigger }
+    enum Wait: CaseIterable { case messages, watch, answers, changes, jobs, consume, lead, trigger }
 
     private func wait(_ wait: Wait, _ client: FlotillaClient, _ received: @escaping @Sendable () -> Void) async throws {
         let tree = try client.tree("tree")
@@ -33,6 +33,7 @@ import Testing
         case .changes:
             try await tree.withProjection(of: "/*", as: Int.self) { for await _ in $0.changes { received() } }
         case .jobs: for try await _ in try client.queue("queue").jobs() { received() }
+        case .consume: for try await _ in try await client.queue("queue").consume(prefetch: 1) { received() }
         case .trigger: try await tree.trigger(named: "trigger", on: "/*") { _ in received() }
         case .lead:
             try await client.locks("locks").lead("leader") { _ in

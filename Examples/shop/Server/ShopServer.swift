@@ -15,7 +15,7 @@ struct ShopServer: AsyncParsableCommand {
         var app = Application(router: routes(store), configuration: .init(address: .hostname(port: port)))
         // On SIGTERM the server stops first, and then these in reverse order.
         app.addServices(store, Background(store: store, work: dispatch), Background(store: store, work: ship))
-        app.beforeServerStarts { try await store.waitForLeader() }
+        app.beforeServerStarts { try await store.waitUntilReady() }
         try await app.runService()
     }
 }

@@ -33,7 +33,7 @@ public struct QueueJobs: AsyncSequence, Sendable {
         /// - Throws: `FlotillaError` if `prefetch` is out of range, if the queue is unreachable at the first call, or
         ///   if the queue is deleted.
         public mutating func next() async throws -> QueueJob? {
-            guard !Task.isShuttingDownGracefully else { return nil }
+            guard acceptsNewWork else { return nil }
             do {
                 guard let loop = try await begun() else { return nil }
                 var deliveries = loop.consumer.makeAsyncIterator()

@@ -176,7 +176,7 @@ final class QueueSubscription: Sendable {
     /// Waits for the next message of a consumer. Returns `nil` if the consumer has stopped, the client was shut down,
     /// the task is cancelled, or a graceful shutdown has begun.
     func next(for consumer: UInt64) async throws -> Queue.Delivery? {
-        guard !Task.isShuttingDownGracefully else { return nil }
+        guard acceptsNewWork else { return nil }
         let number = state.withLock { state in
             state.lastNumber += 1
             return state.lastNumber
@@ -194,7 +194,7 @@ final class QueueSubscription: Sendable {
                 case .failure(let error)?: continuation.resume(throwing: error)
                 // The shutdown handler may have run before the waiter was added. This check must be outside the lock,
                 // because the handler is called with the lock that the check takes.
-                case nil: if Task.isShuttingDownGracefully { endWait(number) } else { deliver() }
+                case nil: if acceptsNewWork { deliver() } else { endWait(number) }
                 }
             }
         } onCancelOrGracefulShutdown: {

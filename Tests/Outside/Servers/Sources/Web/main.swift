@@ -14,5 +14,5 @@ router.put("greeting") { request, _ in
 var app = Application(
     router: router, configuration: ApplicationConfiguration(address: .hostname(port: Int(arguments[1]) ?? 8080)))
 app.addServices(store)
-app.beforeServerStarts { try await store.waitForLeader() }
+app.beforeServerStarts { try await store.waitUntilReady() }
 try await app.runService()
