@@ -58,7 +58,7 @@ import Testing
         }
     }
 
-    @Test func `a watch does not deliver buffered changes, but a listing is complete`() async throws {
+    @Test func `a watch delivers the changes that it has received, and a listing is complete`() async throws {
         try await withNode("tree") { _, client in
             let tree = try client.tree("tree")
             for path in ["/a", "/b"] as [TreePath] { try await tree.put(path, "") }
@@ -69,7 +69,7 @@ import Testing
                 }
                 for try await item in tree.list("/*") { notes.add("listed \(item.path)") }
             }
-            #expect(notes == ["watched /a", "listed /a", "listed /b"])
+            #expect(notes == ["watched /a", "watched /b", "listed /a", "listed /b"])
         }
     }
 
@@ -129,7 +129,10 @@ import Testing
 
     @Test(arguments: [false, true])
     func `a stalled pipeline ends, and reports every submitted command`(isFull: Bool) async throws {
-        try await withNode("counter") { _, client in
+        try await withNode("counter") { node, _ in
+            var configuration = ClientConfiguration()
+            configuration.timeout = .seconds(2)
+            let client = try FlotillaClient(to: node.endpoint, configuration: configuration)
             let pipeline = try client.counter("counter").pipeline(openCommands: 1, timeout: .seconds(1))
             let notes = try await shutDown { notes in
                 func submit(_ number: UInt64) async throws {
@@ -143,6 +146,7 @@ import Testing
                 await #expect(throws: CancellationError.self) { try await submit(3) }
             }
             #expect(notes == ["working", "[1]"])
+            await client.shutdown()
         }
     }
 

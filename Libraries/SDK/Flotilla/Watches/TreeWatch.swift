@@ -19,13 +19,13 @@ public struct TreeWatch: AsyncSequence, Sendable {
         fileprivate var items: TreePages?
         fileprivate var changes: ArraySlice<Tree.Change> = []
 
-        /// Waits for the next change. Returns `nil` at a graceful shutdown.
+        /// Waits for the next change. At a graceful shutdown, returns `nil` after the changes already received.
         ///
         /// - Throws: `FlotillaError`, with `compacted` if unread changes are no longer in the history.
         ///   `CancellationError` if the task is cancelled.
         public mutating func next() async throws -> Tree.Change? {
             try Task.checkCancellation()
-            guard acceptsNewWork else { return nil }
+            // A shutdown must not discard received changes, because the caller would see only part of a revision.
             while changes.isEmpty {
                 let next = try await untilGracefulShutdown { [cursor, items] () -> ([Tree.Change], TreePages?) in
                     guard var items else { return (try await cursor.next().changes, nil) }

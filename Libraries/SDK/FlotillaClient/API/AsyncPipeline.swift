@@ -9,8 +9,9 @@ import Synchronization
 /// A command is outstanding until you have read its notification, and `submit` suspends while too many commands are
 /// outstanding. Submit commands in one task, and read ``notifications`` in another task.
 ///
-/// During a graceful shutdown, the pipeline closes if either task waits for longer than the pipeline's timeout.
-/// `submit` then throws `CancellationError`, and the sequence finishes after the results of all submitted commands.
+/// During a graceful shutdown, the pipeline closes if either task waits for longer than both the pipeline's and the
+/// client's timeout. `submit` then throws `CancellationError`, and the sequence finishes after the results of all
+/// submitted commands.
 public final class AsyncPipeline<Machine: StateMachine>: Sendable {
     private let gate: PipelineGate<Machine>
     private let pipeline: Pipeline<Machine>
@@ -18,7 +19,7 @@ public final class AsyncPipeline<Machine: StateMachine>: Sendable {
     init(_ cluster: ClusterClient<Machine>, openCommands: Int, openBytes: Int, timeout: Duration?) {
         let gate = PipelineGate<Machine>(
             countLimit: openCommands, byteLimit: openBytes,
-            shutdownLimit: timeout ?? cluster.client.configuration.timeout)
+            shutdownLimit: max(timeout ?? .zero, cluster.client.configuration.timeout))
         self.gate = gate
         pipeline = Pipeline(cluster, timeout: timeout) { gate.deliver($0) }
     }

@@ -38,14 +38,17 @@ extension SessionMessage {
 /// unread messages have accumulated. `interrupted` and `sessionChanged` are never lost, but consecutive notifications
 /// can be merged.
 ///
-/// The sequence finishes at a graceful shutdown, when its task is cancelled, and when the client is shut down.
+/// At a graceful shutdown, the sequence finishes after the messages that have already arrived. The sequence also
+/// finishes when its task is cancelled, and when the client is shut down.
 public struct SessionMessages<Machine: StateMachine>: AsyncSequence, Sendable {
     let inbox: SessionInbox
     let arrivals: AsyncStream<Void>
     fileprivate var endsAtGracefulShutdown = true
 
-    /// The same sequence for a reader that serves the whole client, and must outlive the service that started the reader.
-    package var ignoringGracefulShutdown: Self { Self(inbox: inbox, arrivals: arrivals, endsAtGracefulShutdown: false) }
+    /// The same sequence, except that it continues during a graceful shutdown.
+    ///
+    /// Use this sequence if work in progress waits for a message. Your code must then leave the loop itself.
+    public var ignoringGracefulShutdown: Self { Self(inbox: inbox, arrivals: arrivals, endsAtGracefulShutdown: false) }
 
     /// An iterator over the messages of a session.
     public struct Iterator: AsyncIteratorProtocol {

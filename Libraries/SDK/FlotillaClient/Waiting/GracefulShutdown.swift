@@ -29,11 +29,10 @@ package func untilGracefulShutdown<Value: Sendable>(
 package func untilGracefulShutdown<Value>(
     interrupt: @escaping @Sendable () -> Void, _ wait: () async -> Value?
 ) async -> Value? {
-    await withGracefulShutdownHandler(
-        operation: { acceptsNewWork ? await wait() : nil }, onGracefulShutdown: interrupt)
+    await withGracefulShutdownHandler(operation: wait, onGracefulShutdown: interrupt)
 }
 
-/// Whether the current task may receive new work, including elements that a sequence has buffered.
+/// Whether the current task may wait for new work, or start a prefetched job.
 package var acceptsNewWork: Bool { !Task.isShuttingDownGracefully }
 
 /// Runs a wait, and calls `interrupt` once the wait has overlapped a graceful shutdown for the duration of `limit`.
