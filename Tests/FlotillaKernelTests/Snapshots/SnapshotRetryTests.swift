@@ -126,7 +126,9 @@ import Testing
         var retry = SnapshotRetry()
         let start = Instant(nanoseconds: 0)
         let pauses = (1...10).map { _ in
+            retry.endPause()
             retry.recordFailure(.machine(reason: "too deep"), at: start)
+            retry.recordFailure(.machine(reason: "a request failed too"), at: start + .seconds(1))
             return (0...300).first { retry.isDue(at: start + .seconds($0)) }
         }
         #expect(pauses == [1, 2, 4, 8, 16, 32, 64, 128, 256, 256])

@@ -116,6 +116,10 @@ extension Kernel {
 
     /// Schedules another attempt, and tells the waiting clients if the state machine is the cause.
     func snapshotFailed(_ cause: SnapshotRetry.Cause, at index: LogIndex, for server: HostedServer) {
+        // Only the first of consecutive failures is logged. The overview shows the latest reason.
+        if case .machine(let reason) = cause, !server.storage.snapshotRetry.hasMachineFault {
+            output.events.append(.snapshotFailed(server.creation.id, reason))
+        }
         server.storage.snapshotRetry.recordFailure(cause, at: now)
         takeSnapshotSoon(of: server)
         let message: String

@@ -35,6 +35,8 @@ struct SnapshotRetry {
     /// Whether the state machine caused the last failure. Other work must then not wait for a snapshot.
     var isBlockedByMachine: Bool { failure.map { $0.cause != .diskFull } ?? false }
 
+    var hasMachineFault: Bool { isBlockedByMachine && fault != nil }
+
     var waitsForDiskSpace: Bool { failure?.cause == .diskFull && failure?.pauseEnd != nil }
 
     /// - Parameter isRequested: whether a client waits for the snapshot. A request waits only for disk space.
@@ -44,6 +46,11 @@ struct SnapshotRetry {
     func isDue(at now: Instant) -> Bool { isBlockedByMachine && failure?.pauseEnd.map { $0 <= now } == true }
 
     mutating func recordFailure(_ cause: Cause, at now: Instant) {
+        // A requested attempt during a pause does not postpone the automatic attempt.
+        if isBlockedByMachine, failure?.pauseEnd != nil {
+            failure?.cause = cause
+            return
+        }
         let attempts = isBlockedByMachine ? failure?.attempts ?? 0 : 0
         failure = Failure(cause: cause, attempts: attempts + 1, pauseEnd: now + .seconds(1 << min(attempts, 8)))
     }

@@ -140,10 +140,6 @@ extension Kernel {
         case .snapshot(let index):
             server.storage.isWritingSnapshot = false
             if error.code == .machine {
-                // Only the first of consecutive failures is logged. The overview shows the latest reason.
-                if server.storage.canSnapshot || server.storage.snapshotRetry.fault == nil {
-                    output.events.append(.snapshotFailed(server.creation.id, error.message))
-                }
                 snapshotFailed(.machine(reason: String(error.message.prefix(1_000))), at: index, for: server)
             } else if isOutOfSpace {
                 snapshotFailed(.diskFull, at: index, for: server)

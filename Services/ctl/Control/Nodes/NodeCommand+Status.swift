@@ -181,12 +181,12 @@ struct NodeStatus: Encodable {
         let isCatchingUp = server.state == "promotable"
         if isCatchingUp || follows(server) {
             let isSlow = durable < earlierEnds[server.uid] ?? 0
+            let snapshotFault = server["snapshot_failing"] == 1 ? server.note : nil
             guard let end, let behind, isCatchingUp || isSlow || behind > toleratedLag else {
-                return server["snapshot_failing"] == 1 ? Member(id: id, trouble: server.note) : nil
+                return snapshotFault.map { Member(id: id, trouble: $0) }
             }
-            return Member(
-                id: id, trouble: "\(isCatchingUp ? "being repaired: " : "")has \(durable) of \(end) entries",
-                behind: behind)
+            let lag = "\(isCatchingUp ? "being repaired: " : "")has \(durable) of \(end) entries"
+            return Member(id: id, trouble: snapshotFault.map { "\(lag); \($0)" } ?? lag, behind: behind)
         }
         let note = server.note.isEmpty ? "" : ": \(server.note)"
         return Member(id: id, trouble: "\(server.state)\(note)", behind: behind)
