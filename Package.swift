@@ -151,7 +151,7 @@ let libraries: [Target] = [
         "Flotilla", in: "SDK",
         [
             "FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire", nioCore, lifecycle, metrics,
-            logging, tracing,
+            tracing,
         ]),
     library(
         "FlotillaEmbedded", in: "SDK",

@@ -1,4 +1,4 @@
-import FlotillaEmbeddedKit
+import FlotillaKit
 
 /// The samples of docs/build/tree.md.
 enum TreePage {
