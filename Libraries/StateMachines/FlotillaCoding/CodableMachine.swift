@@ -3,8 +3,7 @@ import FlotillaWire
 import HashTreeCollections
 import NIOCore
 
-/// A state machine that needs no codecs. Its commands and its state are encoded as `Codable` says, and it has snapshots of any
-/// size.
+/// A state machine whose commands and snapshots are encoded with `Codable`.
 ///
 /// ```swift
 /// struct Seats: CodableMachine {
@@ -22,15 +21,23 @@ import NIOCore
 ///
 /// `apply` may return nothing. Its reply is then `NoReply`.
 ///
-/// New code must be able to read old logs and snapshots. So never rename a field or a case, never remove any of a command, and
-/// make fields optional that you add later. They must start as `nil`.
+/// New code must be able to decode old logs and snapshots. A new non-optional top-level field gets its value from
+/// `init(configuration:)` when an old snapshot is loaded. A new field of a nested type must be optional, and every new
+/// optional field must start as `nil`. If existing commands change a new field, add a version, and leave the field unchanged
+/// until that version is active. Keep the coding key of a renamed field, and never rename or remove any part of a command.
+/// Test each change with `TestCluster.upgrade(to:)`. The encoded state can be at most 64 levels deep.
+///
+/// Swift ignores a declaration whose type differs from the protocol's, such as `static let versions = 0...1`, which is a
+/// range of `Int`. A node logs an error for such a declaration, and `TestCluster` throws.
 public protocol CodableMachine: WholeSnapshotMachine, MachineWithDeadlines, FlotillaCodable
 where Command: FlotillaCodable {
-    /// The first version of the machine that has this command; the lowest of `versions` by default. While the cluster runs an
-    /// earlier one, the command is refused as `unsupported`.
+    /// Returns the first version of the state machine that supports a command.
+    ///
+    /// The default is the lowest of `versions`. While the cluster runs an earlier version, the leader rejects the command
+    /// with the error `unsupported`.
     ///
     /// Members with old code refuse a command with a case or a field that they don't know. Members with new code must do the same
-    /// until all have it:
+    /// until every member has the new code:
     ///
     /// ```swift
     /// static var versions: ClosedRange<MachineVersion> { 0...1 }
@@ -39,14 +46,53 @@ where Command: FlotillaCodable {
     /// }
     /// ```
     static func introduced(_ command: Command) -> MachineVersion
+
+    // The remaining requirements detect mistyped declarations; see CodableMachine+IgnoredDeclarations.swift.
+    // Do not implement or call them.
+
+    associatedtype _Deadlines = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    var deadlines: _Deadlines { get throws }
+    associatedtype _Versions: _MistypedVersions = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    static var versions: _Versions { get throws }
+    associatedtype _InstanceVersions: _VersionRange = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    var versions: _InstanceVersions { get throws }
+    associatedtype _DroppedFields: _MistypedNames = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    static var droppedFields: _DroppedFields { get throws }
+    associatedtype _InstanceDroppedFields: _NameSet = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    var droppedFields: _InstanceDroppedFields { get throws }
+    associatedtype _RegistryName: _MistypedName = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    static var registryName: _RegistryName { get throws }
+    associatedtype _LiveBytes: _MistypedNumber = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    var estimatedLiveBytes: _LiveBytes { get throws }
+    associatedtype _MemoryBytes: _MistypedNumber = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    var estimatedMemoryBytes: _MemoryBytes { get throws }
+    associatedtype _Overview: _MistypedOverview = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    var overview: _Overview { get throws }
+    associatedtype _Introduced: _MistypedNumber = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    static func introduced(_ command: Command) throws -> _Introduced
+    associatedtype _InstanceIntroduced: _MistypedVersions = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    func introduced(_ command: Command) throws -> _InstanceIntroduced
+    associatedtype _Floor: _MistypedFloor = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    mutating func raiseNumbers(to floor: _Floor, at context: ApplyContext) throws
 }
 
 extension CodableMachine {
     /// `true`, since the encoding is deterministic.
     public static var hasComparableSnapshots: Bool { true }
 
-    /// None, unless the machine has a field `deadlines` that is optional or a `TreeDictionary`. The compiler does not take these for
-    /// the requirement.
+    /// The contents of a stored property `deadlines` that is optional or a `TreeDictionary`, or else an empty dictionary.
     public var deadlines: [String: LeaderTime] {
         guard let field = Mirror(reflecting: self).descendant("deadlines") else { return [:] }
         if let tree = field as? TreeDictionary<String, LeaderTime> {
@@ -55,16 +101,21 @@ extension CodableMachine {
         return field as? [String: LeaderTime] ?? [:]
     }
 
+    /// Returns the lowest of `versions`.
     public static func introduced(_ command: Command) -> MachineVersion { versions.lowerBound }
 
-    /// Sets the timers of `deadlines` if the server leads now. A node does that anyway; a machine that contains this one can
-    /// pass the call on.
+    /// Sets the timers in `deadlines` if the member has become the leader.
+    ///
+    /// A node sets these timers even if you replace this method. A state machine that contains another state machine can
+    /// forward the call to set the inner state machine's timers.
     public func entered(_ role: MachineRole, effects: inout Effects) {
         guard role == .leader else { return }
         for (name, time) in deadlines.sorted(by: { $0.key < $1.key }) { effects.setTimer(name, at: time) }
     }
 
-    /// Reads a command. Refuses it if the type does not know all of it, or the cluster runs a version without it.
+    /// Decodes a command.
+    ///
+    /// - Throws: `WireError` if the command has an unknown case or field, or was introduced after `version`.
     public static func readCommand(
         from reader: inout WireReader, at version: MachineVersion
     ) throws(WireError) -> Command {

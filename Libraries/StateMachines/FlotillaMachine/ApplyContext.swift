@@ -1,19 +1,19 @@
 import FlotillaWire
 
-/// The entry that a machine applies.
+/// Information about the log entry that a state machine is applying.
 public struct ApplyContext: Sendable {
-    /// Its index in the log.
+    /// The index of the entry in the log.
     public var index: LogIndex
     /// The term of the leader that appended it.
     public var term: Term
-    /// Its time. Use this instead of a clock.
+    /// The time that the leader assigned to the entry. Use this time instead of a system clock.
     public var time: LeaderTime
     /// The machine version that the cluster runs at this entry.
     public var machineVersion: MachineVersion
     /// The client session that sent the command; `nil` if it has none, and for events.
     public var session: SessionID?
 
-    /// A context with these parts.
+    /// Creates a context, for example to call `apply` in a test.
     @inlinable
     public init(
         index: LogIndex, term: Term, time: LeaderTime, machineVersion: MachineVersion, session: SessionID? = nil
@@ -26,7 +26,7 @@ public struct ApplyContext: Sendable {
     }
 }
 
-/// The state that a query reads.
+/// The log position and version of the state that a query reads.
 public struct QueryContext: Sendable {
     /// The last applied index.
     public var index: LogIndex
@@ -35,7 +35,7 @@ public struct QueryContext: Sendable {
     /// The machine version that the cluster runs at that index.
     public var machineVersion: MachineVersion
 
-    /// A context with these parts.
+    /// Creates a context, for example to call `answer` in a test.
     @inlinable
     public init(index: LogIndex, term: Term, machineVersion: MachineVersion) {
         self.index = index

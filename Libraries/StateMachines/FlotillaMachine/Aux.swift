@@ -5,7 +5,7 @@ import NIOCore
 public enum AuxEvent<Command: Sendable>: Sendable {
     /// A client has sent a command and waits for the reply.
     case call(Command)
-    /// A client or the machine has sent a command, and nobody waits for a reply.
+    /// A client or the machine has sent a command, and expects no reply.
     case cast(Command)
     /// Entries were applied.
     case applied
@@ -34,7 +34,7 @@ public struct AuxContext: Sendable {
     /// The last index in the member's log. `Effects.reply(fromLog:_:)` reads commands from there.
     public var lastIndex: LogIndex
 
-    /// A context with these parts. The log ends at `index` by default.
+    /// Creates a context. The default for `lastIndex` is `index`.
     public init(
         role: MachineRole, index: LogIndex, term: Term, leader: ServerID?, machineVersion: MachineVersion,
         lastIndex: LogIndex? = nil

@@ -1,9 +1,9 @@
 import FlotillaWire
 import NIOCore
 
-/// Something that a state machine wants done. `Effects` has a function for each, which says more.
+/// A side effect that a state machine requests through a method of ``Effects``.
 ///
-/// The leader carries it out, unless the case says that every member does. Without a leader nobody does.
+/// Only the leader executes an effect, unless the case says that every member does.
 public enum Effect: Sendable, Equatable {
     /// A message to a client session.
     public struct Message: Sendable, Equatable {
@@ -17,9 +17,9 @@ public enum Effect: Sendable, Equatable {
         public var isLocal: Bool
     }
 
-    /// Who gets the reply to a command that the machine appends.
+    /// The recipient of the reply to a command that the machine appends.
     public enum AppendReply: Sendable, Equatable {
-        /// Nobody.
+        /// The reply is discarded.
         case none
         /// A client session, as an event with this correlation.
         case notify(SessionID, correlation: UInt64)
@@ -97,7 +97,7 @@ public struct HandlerCall: Sendable, Equatable {
     /// The argument in the machine's encoding.
     public var argument: ByteBuffer
 
-    /// A call with these parts.
+    /// Creates a handler call, for example to test a handler.
     public init(handler: String, server: ServerID, argument: ByteBuffer) {
         self.handler = handler
         self.server = server

@@ -1,12 +1,14 @@
 import FlotillaWire
 import NIOCore
 
-/// Collects what a state machine wants done beside changing its state.
+/// The side effects that a state machine requests, such as timers and messages.
 ///
 /// Most effects are carried out by the leader only, in the order in which they were collected, and after the replies to
 /// the commands that were applied together. A leader carries out an effect once at most. The effect is lost if the
 /// leader fails first, or if its node has restarted and may have applied the entry before; only `releaseCursor` and
 /// `checkpoint` are repeated then.
+///
+/// A node drops an effect that is invalid or exceeds a limit, and logs an error. `TestCluster` throws in that case.
 public struct Effects: Sendable {
     /// The effects so far, in order.
     public private(set) var list: [Effect] = []
@@ -71,7 +73,7 @@ public struct Effects: Sendable {
     /// Appends a command of the machine's own to the log, after all commands that the leader has already. It is
     /// dropped, and the node logs that, if it is longer than the node's limit for commands.
     ///
-    /// - Parameter reply: who gets the reply; nobody by default.
+    /// - Parameter reply: The recipient of the reply. By default, the reply is discarded.
     public mutating func append(_ command: some WireCodable, reply: Effect.AppendReply = .none) {
         list.append(.append(encoded(command), reply))
     }
@@ -83,7 +85,7 @@ public struct Effects: Sendable {
     }
 
     /// Sends a message to a client session. The message is lost if the client can't be reached. If the leader changes,
-    /// it may be lost, or sent by both leaders.
+    /// it may be lost, or sent by both leaders. The encoded message can have at most 16 MiB.
     ///
     /// - Parameters:
     ///   - mark: how the client sees the message marked.
@@ -124,7 +126,7 @@ public struct Effects: Sendable {
     public mutating func demonitor(_ node: NodeName) { list.append(.demonitor(.node(node))) }
 
     /// Monitors a session for a member's `Aux` value: its end is reported by `AuxEvent.down`. The member reports it
-    /// itself, whoever leads, until its server restarts.
+    /// in any role, until the member restarts.
     ///
     /// In `apply`, this monitors the session for all members; in `handle(_:aux:at:effects:)`, for that member only.
     public mutating func monitorForAux(_ session: SessionID) { list.append(.monitorForAux(.session(session))) }

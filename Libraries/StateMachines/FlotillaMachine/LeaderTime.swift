@@ -1,11 +1,11 @@
-/// The time of an entry in a cluster's log. It never falls from one entry to the next.
+/// The time of an entry in a cluster's log, which never decreases from one entry to the next.
 ///
 /// The leader sets it by its wall clock. If the log's time is ahead of that clock, it runs at half speed; it jumps
 /// forward only if most nodes of the cluster agree.
 public struct LeaderTime: Hashable, Comparable, Sendable {
     /// Nanoseconds since 1970-01-01 00:00 UTC.
     public var nanosecondsSince1970: UInt64
-    /// The time so many nanoseconds after 1970-01-01 00:00 UTC.
+    /// Creates a time from the number of nanoseconds since 1970-01-01 00:00 UTC.
     @inlinable public init(nanosecondsSince1970: UInt64) { self.nanosecondsSince1970 = nanosecondsSince1970 }
     /// Orders by time.
     @inlinable public static func < (left: LeaderTime, right: LeaderTime) -> Bool {

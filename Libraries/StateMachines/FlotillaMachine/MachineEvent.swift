@@ -5,9 +5,9 @@ import NIOCore
 public enum MachineEvent: Equatable, Sendable {
     /// Why a session is reported as down.
     public enum DownReason: UInt8, Sendable {
-        /// It has ended.
+        /// The session was closed or has expired.
         case ended = 0
-        /// It did not exist when the machine began to monitor it.
+        /// The session did not exist when the machine began to monitor it.
         case unknown = 1
     }
 
@@ -71,15 +71,15 @@ extension MachineEvent {
 public enum MachineRole: Sendable, Equatable, CaseIterable {
     /// The server has started, and its state is as recent as before. Reported once after a start, also of a new server.
     case recovered
-    /// It follows a leader, or waits for one.
+    /// The member follows a leader, or waits for one.
     case follower
-    /// It requests pre-votes.
+    /// The member requests pre-votes.
     case preCandidate
-    /// It requests votes.
+    /// The member requests votes.
     case candidate
-    /// It leads. Set timers and monitors here: those of the previous leader are gone.
+    /// The member leads. Set timers and monitors here: those of the previous leader are gone.
     case leader
-    /// It receives a snapshot from another member.
+    /// The member receives a snapshot from another member.
     case receivingSnapshot
     /// Its cluster was deleted. This is the last call to the machine.
     case endOfLife

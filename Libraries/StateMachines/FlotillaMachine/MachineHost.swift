@@ -76,6 +76,9 @@ open class HostedMachine {
     /// The fields of the restored snapshot that this code does not have, in words.
     package var lostFields: [String] { [] }
 
+    /// An error message for each declaration of the state machine that is ignored because of its type.
+    package var ignoredDeclarations: [String] { [] }
+
     /// The client sessions. They change as entries are applied.
     open var sessions: SessionTable { SessionTable() }
 
@@ -221,6 +224,8 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     }
 
     package override var lostFields: [String] { lost?.descriptions ?? [] }
+
+    package override var ignoredDeclarations: [String] { machine._ignoredDeclarations }
 
     /// - Parameter type: the machine's own, as one that takes all pieces at once.
     private func restoreWhole<Whole: WholeSnapshotMachine>(as type: Whole.Type) throws(WireError) {

@@ -22,7 +22,7 @@ public struct MachineRegistry: Sendable {
 
     /// Registers a machine under its `registryName`. Replaces a machine that has the name already.
     ///
-    /// But if two types share a name by accident, such as `Visits.Machine` and `Quota.Machine`, no node starts with this registry.
+    /// If two types have the same default name, such as `Visits.Machine` and `Quota.Machine`, no node starts with this registry.
     public mutating func register<Machine: StateMachine>(_ type: Machine.Type) {
         let name = Machine.registryName
         let others = namesakes[name, default: []].filter { $0 != type }
@@ -74,6 +74,19 @@ public struct MachineRegistry: Sendable {
     package mutating func register<Machine: StateMachine>(hidden type: Machine.Type) {
         register(proven: type)
         hidden.insert(Machine.registryName)
+    }
+
+    /// Returns a registry that calls `report` with each ignored declaration of every state machine that it creates.
+    package func reportingIgnoredDeclarations(to report: @escaping @Sendable (String) -> Void) -> MachineRegistry {
+        var registry = self
+        for (name, make) in factories {
+            registry.factories[name] = { configuration in
+                let machine = try make(configuration)
+                for message in machine.ignoredDeclarations { report(message) }
+                return machine
+            }
+        }
+        return registry
     }
 
     /// Whether a machine is known to be deterministic.

@@ -1,7 +1,7 @@
 import FlotillaWire
 import NIOCore
 
-/// A state machine whose timers follow from its state.
+/// A state machine whose timers are stored in its state, so that they survive restarts and leader changes.
 public protocol MachineWithDeadlines: StateMachine {
     /// The running timers: their names, of at most 255 bytes, and when they fire.
     ///

@@ -6,8 +6,9 @@ import NIOCore
 /// The caller gets a `FlotillaError` with `refused`, whose message has the description of the error. If it must tell errors
 /// apart, answer with a `Result` instead. Such a machine can't answer by `lookUp`.
 public protocol MachineWithThrowingQueries: StateMachine {
-    /// The machine's `Query` and `Answer`. Under those names, the compiler would not infer them from a throwing function.
+    /// The state machine's `Query` type, which the compiler infers from the throwing `answer`.
     associatedtype ThrowingQuery: WireCodable
+    /// The state machine's `Answer` type, which the compiler infers from the throwing `answer`.
     associatedtype ThrowingAnswer: WireCodable
 
     /// Answers a query from the current state, or refuses it.
@@ -15,7 +16,9 @@ public protocol MachineWithThrowingQueries: StateMachine {
 }
 
 extension MachineWithThrowingQueries {
-    /// For generic code that takes any `StateMachine`, and so can't catch the error. It traps then. Nodes don't call it.
+    /// Answers a query for generic code that cannot catch errors, and traps if the query throws.
+    ///
+    /// Nodes never call this method.
     @_disfavoredOverload
     public func answer(_ query: ThrowingQuery, at context: QueryContext) -> ThrowingAnswer {
         do { return try answer(query, at: context) } catch {

@@ -10,15 +10,17 @@ extension StateMachine {
     public static var hasComparableSnapshots: Bool { false }
     /// None.
     public static var droppedFields: Set<String> { [] }
-    /// Nothing.
+    /// None. Only a `CodableMachine` can detect ignored declarations.
+    public var _ignoredDeclarations: [String] { [] }
+    /// No values.
     public var overview: [NamedValue] { [] }
-    /// Not known.
+    /// `nil`: the size is unknown.
     public var estimatedLiveBytes: Int? { nil }
 
-    /// Not known.
+    /// `nil`: the node uses the size of the last snapshot.
     public var estimatedMemoryBytes: Int? { nil }
 
-    /// `false`: no command is refused for lack of room.
+    /// `false`: no command is rejected when memory or disk space is low.
     public func mayGrow(_ command: Command) -> Bool { false }
     /// Reads whatever `Command` can read.
     @inlinable

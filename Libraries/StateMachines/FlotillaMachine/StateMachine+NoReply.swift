@@ -34,6 +34,12 @@ extension StateMachine where Reply == NoReply {
     }
 
     /// Makes a machine without `apply` a compile error. The two defaults would otherwise call each other without end.
-    @available(*, unavailable, message: "implement apply(_:at:effects:), and return nothing or a FlotillaCodable type")
+    @available(
+        *, unavailable,
+        message: """
+            implement apply(_:at:effects:), and return nothing or a FlotillaCodable type. \
+            Instead of Result<Void, E>, use Result<Nothing, E> and return .success(Nothing())
+            """
+    )
     public mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) throws {}
 }

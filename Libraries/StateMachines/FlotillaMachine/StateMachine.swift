@@ -32,15 +32,19 @@ import NIOCore
 /// **Threads.** Snapshots are written and restored on background threads. All other functions run on the node's event
 /// loop, or on a thread that it waits for. Every cluster of the node waits with it, so they must be quick and never block.
 public protocol StateMachine: Sendable {
-    /// Changes the state.
+    /// A request that changes the state.
     associatedtype Command: WireCodable
+    // If `Reply` cannot be inferred, the compiler's error quotes the two lines above the declaration.
     /// The result of a command, for its sender.
+    ///
+    /// The type must conform to `FlotillaCodable` or `WireCodable`.
+    /// Instead of `Result<Void, E>`, use `Result<Nothing, E>` and return `.success(Nothing())`.
     associatedtype Reply: WireCodable
-    /// Reads the state.
+    /// A request that reads the state.
     associatedtype Query: WireCodable
     /// The result of a query, for its sender.
     associatedtype Answer: WireCodable
-    /// Sent to client sessions by `Effects.send`.
+    /// A value that the state machine sends to a client session with `Effects.send`.
     associatedtype Message: WireCodable = Nothing
     /// A value that each member has beside the state, for example statistics or a cache. It is neither replicated nor
     /// kept over a restart.
@@ -59,26 +63,28 @@ public protocol StateMachine: Sendable {
     ///
     /// A cluster runs the highest version that all its members can run. Commands are applied as
     /// `ApplyContext.machineVersion` says. Keep a version for as long as a member's log or newest snapshot goes back to
-    /// it.
+    /// that version.
+    ///
+    /// Write the type explicitly. `static let versions = 0...1` is a range of `Int`, and does not implement this property.
     static var versions: ClosedRange<MachineVersion> { get }
 
     /// Whether equal states give equal snapshots. `true` for a `CodableMachine`, and otherwise `false` by default.
     ///
-    /// If `true`, members compare their states now and then. So the bytes must not depend on the order of a
+    /// If `true`, members compare their states periodically. The bytes therefore must not depend on the order of a
     /// `Dictionary` or a `Set`, nor on the way in which the state was reached; a restored state must give the bytes
     /// that it was restored from.
     static var hasComparableSnapshots: Bool { get }
 
     /// The names of `Codable` fields that earlier code had anywhere in the state, and that are removed on purpose.
     ///
-    /// A snapshot with any other unknown field is restored without it too. But the node logs that, and
-    /// `TestCluster.upgrade` fails.
+    /// A node also discards any other unknown field of a snapshot, but logs a warning, and `TestCluster.upgrade` throws.
+    /// A `CodableMachine` halts instead if the snapshot also lacks a non-optional field, because that indicates a rename.
     static var droppedFields: Set<String> { get }
 
     /// Makes the state before the first command. Called on every member when its server starts, and before a snapshot
     /// is restored.
     ///
-    /// - Throws: if the configuration makes no sense. The cluster is not started then.
+    /// - Throws: An error if the configuration is invalid. The cluster is then not created.
     init(configuration: MachineConfiguration) throws
 
     /// Reads a command. Called on the leader before it appends the command, and on every member before `apply`. By
@@ -92,8 +98,9 @@ public protocol StateMachine: Sendable {
     ///   command that a leader has accepted.
     static func readCommand(from reader: inout WireReader, at version: MachineVersion) throws(WireError) -> Command
 
-    /// Says quickly that every version can read a command, so that the leader need not call `readCommand`. It goes with
-    /// `applyEncoded`.
+    /// Returns whether an encoded command is valid in every version, so that the leader can skip `readCommand`.
+    ///
+    /// Implement this optimisation together with `applyEncoded`.
     ///
     /// - Returns: `false`, which is the default, to leave the check to `readCommand`.
     static func recognizesEncoded(_ command: UnsafeRawBufferPointer) -> Bool
@@ -101,10 +108,10 @@ public protocol StateMachine: Sendable {
     /// Applies a committed command. Called on every member, in the order of the log, once for each command. After a
     /// restart a member applies the commands since its last snapshot again.
     ///
-    /// A command that is not possible now gets a reply that says so.
+    /// To reject a command, return a reply that describes the error.
     ///
-    /// - Throws: only if the machine can't go on. This server then halts at the command; other servers of the node are
-    ///   not affected.
+    /// - Throws: An error only if the state machine cannot continue. The member then halts at this command. The node's
+    ///   other members are not affected.
     mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) throws -> Reply
 
     /// Applies a command that needs no reply. Implement this instead of the `apply` that returns one. `Reply` is then
@@ -126,15 +133,18 @@ public protocol StateMachine: Sendable {
     ///   second.
     mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext)
 
-    /// Reports that the server of this member has a new role. Called on every member, outside the log: the function
-    /// can't change the state, only emit effects. After a start the roles are `recovered` and `follower`, reported as
-    /// soon as the state is as recent as before. Does nothing by default.
+    /// Notifies the state machine that its member has a new role.
     ///
-    /// On `leader`, set the timers and monitors that the state needs: those of the previous leader are gone.
+    /// Every member calls this method outside the log, so the method can request effects but must not be `mutating`. After
+    /// a start, the roles `recovered` and `follower` are reported once the member has recovered its state.
+    ///
+    /// For the role `leader`, set the timers and monitors that the state needs, because a leader change discards them.
     func entered(_ role: MachineRole, effects: inout Effects)
 
-    /// Called every second on the leader; may emit effects. Not called before the leader has committed the first entry
-    /// of its term. Does nothing by default.
+    /// Lets the leader request effects once a second.
+    ///
+    /// The calls begin when the leader has committed the first entry of its term. The method must not be `mutating`; to
+    /// change the state, append a command. The default implementation does nothing.
     func tick(at time: LeaderTime, effects: inout Effects)
 
     /// Called on a member whose state was replaced by a snapshot of another member, on the new state. Not called after
@@ -183,20 +193,19 @@ public protocol StateMachine: Sendable {
     /// list these as live indexes, so that compaction keeps the entries.
     func lookUp(_ query: Query, at context: QueryContext) -> QueryOutcome<Answer>
 
-    /// What overviews and metrics show of the state. Nothing by default.
+    /// The values that describe the state in overviews and metrics; empty by default.
     var overview: [NamedValue] { get }
 
-    /// About how many bytes a snapshot of the state would have, together with the log entries that it needs. `nil`, which
-    /// is the default, if the machine does not know.
+    /// The approximate size in bytes of a snapshot and the log entries that the snapshot needs; `nil` by default.
     ///
-    /// A member asks once a minute, and gives disk space back if it uses more than twice as much. Without an estimate it
-    /// finds that out by taking snapshots, which it does less often the larger they are. So implement it if the state
-    /// can be large and shrink. It must be quick.
+    /// A member reads the estimate once a minute, and reclaims disk space if its files are more than twice as large. Without
+    /// an estimate, the member measures the state by taking snapshots, less often for larger states. Implement this property
+    /// if the state can become large and then shrink. The property must return quickly.
     var estimatedLiveBytes: Int? { get }
 
-    /// About how much memory the state takes. With `nil`, which is the default, it counts as large as its last snapshot.
+    /// The approximate memory use of the state in bytes, or `nil` (the default) to use the size of the last snapshot.
     ///
-    /// A node with a memory limit asks after each run of commands, so it must take constant time.
+    /// A node with a memory limit reads the estimate after each batch of commands, so the property must take constant time.
     var estimatedMemoryBytes: Int? { get }
 
     /// Whether a command can make the state larger. `false` by default.
@@ -243,4 +252,8 @@ public protocol StateMachine: Sendable {
     func answerQuery(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
     ) throws(WireError) -> PendingRead?
+
+    /// An error message for each declaration that is ignored because it does not match its requirement. Do not implement
+    /// this property.
+    var _ignoredDeclarations: [String] { get }
 }

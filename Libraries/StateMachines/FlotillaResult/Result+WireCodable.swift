@@ -4,7 +4,10 @@ import NIOCore
 // A type conforms to a protocol once in a process, and programs may have a codec of their own for `Result`. So this one is a
 // product that they don't link.
 
-/// A flag that is set for a success, and then the value or the error.
+/// Lets a state machine use a `Result` as a reply or query result.
+///
+/// For a success without a value, use `Result<Nothing, E>`, because `Void` cannot conform to a protocol. The encoding is a
+/// flag that is set for a success, followed by the value or the error.
 extension Result: WireCodable where Success: WireCodable, Failure: WireCodable {
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
