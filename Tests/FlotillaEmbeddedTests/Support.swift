@@ -13,6 +13,8 @@ import Synchronization
 final class LoggedLines: Sendable {
     private let lines = Mutex<[String]>([])
 
+    var all: [String] { lines.withLock { $0 } }
+
     func add(_ line: String) { lines.withLock { $0.append(line) } }
 
     func contain(_ texts: String...) -> Bool {

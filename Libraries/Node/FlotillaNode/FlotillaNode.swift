@@ -252,7 +252,7 @@ public final class FlotillaNode: Service {
             let kernel = Kernel(
                 identity: identity, start: directoryStart,
                 configuration: configuration.kernelConfiguration(for: storage.settings),
-                registry: machines,
+                registry: machines.loggingIgnoredDeclarations(to: logger),
                 seeds: configuration.peers, recovered: recovered, seed: .random(in: .min ... .max),
                 now: NodeRuntime.now, wallClock: flotilla_wall_nanoseconds(),
                 applyMark: applyMark)

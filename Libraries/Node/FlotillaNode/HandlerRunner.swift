@@ -17,7 +17,6 @@ final class HandlerRunner: Sendable {
 
     private let inboxes: [String: AsyncStream<HandlerCall>.Continuation]
     private let tasks: [Task<Void, Never>]
-    private let logger: Logger
 
     init(_ handlers: [String: MachineHandler], logger: Logger) {
         var inboxes: [String: AsyncStream<HandlerCall>.Continuation] = [:]
@@ -39,17 +38,18 @@ final class HandlerRunner: Sendable {
         }
         self.inboxes = inboxes
         self.tasks = tasks
-        self.logger = logger
     }
 
     /// Queues a call without waiting for it.
-    func run(_ call: HandlerCall) {
+    ///
+    /// - Returns: The reason if the call was dropped, or else `nil`.
+    @discardableResult
+    func run(_ call: HandlerCall) -> String? {
         guard let inbox = inboxes[call.handler] else {
-            return logger.warning("\(call.server) wants handler '\(call.handler)' called, which is not registered")
+            return "a call of handler '\(call.handler)', which is not registered"
         }
-        if case .dropped = inbox.yield(call) {
-            logger.warning("a call of handler '\(call.handler)' by \(call.server) is dropped: too many wait")
-        }
+        guard case .dropped = inbox.yield(call) else { return nil }
+        return "a call of handler '\(call.handler)', which already has \(Self.waitingMax) calls waiting"
     }
 
     /// Drops the waiting calls, and cancels and awaits the running ones.

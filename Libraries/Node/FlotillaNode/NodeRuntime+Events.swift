@@ -93,7 +93,7 @@ extension NodeRuntime {
                 oldest are forgotten. Start these nodes, or have the fleet forget them (flotilla node forget)
                 """)
         case .effectDropped(let server, let reason):
-            logger.error("dropped an effect of the state machine of \(server): \(reason)")
+            droppedEffects.log(reason, of: server, machine: kernel.machineName(of: server), to: logger)
         case .commandsSkipped(let server, let index, let reason, let total):
             logger.error(
                 "\(server) has skipped the command at index \(index), which it can't read (\(total) skipped in all): \(reason)"

@@ -2,6 +2,7 @@ import CFlotilla
 import FlotillaConsensus
 import FlotillaDNS
 import FlotillaKernel
+import FlotillaMachine
 import FlotillaSecurity
 import FlotillaStorage
 import FlotillaWire
@@ -28,6 +29,7 @@ final class NodeRuntime {
     var outages = OutageReports()
     var leadership = LeadershipReports()
     var refusals = RefusalReports()
+    var droppedEffects = DroppedEffectLog()
     /// The address that the node listens on.
     let listening: NodeAddress
     /// `nil` for a node whose connections are not encrypted.
@@ -215,7 +217,9 @@ final class NodeRuntime {
         flushLinks(clientsFirst: !hasRecords)
         for job in kernel.output.jobs { start(job) }
         kernel.output.jobs = []
-        for call in kernel.output.calls { runner.run(call) }
+        for call in kernel.output.calls {
+            if let reason = runner.run(call) { log(.effectDropped(call.server, reason: reason)) }
+        }
         kernel.output.calls = []
         if let failure = kernel.output.failure { failed(failure) }
         let dials = kernel.output.dials

@@ -95,6 +95,12 @@ extension Kernel {
         }
     }
 
+    /// The registry name of a running member's state machine.
+    package func machineName(of server: ServerID) -> String? {
+        // Members are named after their clusters, so an invalid cluster name cannot belong to a member.
+        (try? ClusterName(server.name)).flatMap { servers[$0]?.creation.machine }
+    }
+
     func dropEffect(of server: HostedServer, _ reason: String) {
         output.events.append(.effectDropped(server.creation.id, reason: reason))
     }

@@ -7,6 +7,9 @@ import NIOCore
 
 /// Entries that are appended for machines: commands that they issue, and events that they are told of through the log.
 extension Kernel {
+    /// The reason of `KernelEvent.effectDropped` during an election or a partition. The state machine is not at fault.
+    package static let noLeaderForEffect = "nobody is known who leads and would append a command"
+
     /// Appends the commands and events that wait, if the server can append now.
     func appendForMachine(of server: HostedServer) {
         guard server.monitors.wantsLog, mayAppend(server), server.core.readyToServe else { return }
@@ -94,7 +97,7 @@ extension Kernel {
             return dropEffect(of: server, "it does not lead, so nobody could be told what a command replies")
         }
         guard let (leader, peer) = leaderElsewhere(of: server) else {
-            return dropEffect(of: server, "nobody is known who leads and would append a command")
+            return dropEffect(of: server, Self.noLeaderForEffect)
         }
         guard command.readableBytes + CommandPrefix.shortByteCount <= configuration.commandBytes else {
             return dropEffect(
