@@ -44,6 +44,8 @@ package final class World {
     let machineSettings: ByteBuffer
     /// Overrides `machines` for single nodes, by node number (from 0).
     package var machinesOfNodes: [Int: MachineRegistry] = [:]
+    /// Receives each kernel event with its node number. If the closure returns `true`, the event is not a violation.
+    package var handlesEvent: ((KernelEvent, Int) -> Bool)?
     /// The handler calls that machines have requested.
     private var calls: [HandlerCall] = []
     private(set) var calledOnce = CalledOnce()
@@ -343,6 +345,7 @@ package final class World {
     func heard(_ event: KernelEvent, from host: Int) {
         trace.add(scheduler.now, .told, UInt64(host), note: "\(event)")
         checker.heard(event, from: host)
+        if handlesEvent?(event, host) == true { return }
         switch event {
         case .machineHalted(let server, let reason):
             // With custom machines a halt is no violation: their tests may expect it.

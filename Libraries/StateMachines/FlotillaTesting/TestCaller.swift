@@ -21,6 +21,7 @@ final class TestCaller: ClientConnectionOwner {
     private static let patience: UInt64 = 20_000_000_000
 
     private unowned let world: World
+    private let rules: RuleCheck
     private var connections: [Int: ClientConnection] = [:]
     private var correlation: UInt64 = 0
     private var results: [UInt64: (index: LogIndex, reply: ByteBuffer)] = [:]
@@ -29,7 +30,10 @@ final class TestCaller: ClientConnectionOwner {
     private var events: [SessionID: [SessionEvents.Event]] = [:]
     private var sessions: [SessionID] = []
 
-    init(_ world: World) { self.world = world }
+    init(_ world: World, _ rules: RuleCheck) {
+        self.world = world
+        self.rules = rules
+    }
 
     // MARK: Connections
 
@@ -77,6 +81,7 @@ final class TestCaller: ClientConnectionOwner {
             pass(min(2_000_000_000, end - world.scheduler.now))
         }
         if world.violation != nil { throw failure("go on") }
+        try rules.throwIfBroken()
     }
 
     /// Lets virtual time pass, even if nothing happens.
@@ -89,7 +94,9 @@ final class TestCaller: ClientConnectionOwner {
     func wait(_ what: String, until holds: () -> Bool) throws(FlotillaError) {
         // In steps, so that the sessions stay alive.
         for _ in 0..<10 where world.violation == nil {
-            if world.advance(for: Self.patience / 10, until: holds) { return }
+            let isDone = world.advance(for: Self.patience / 10, until: holds)
+            try rules.throwIfBroken()
+            if isDone { return }
             keepSessions()
         }
         throw failure(what)
@@ -175,6 +182,7 @@ final class TestCaller: ClientConnectionOwner {
             _ = world.advance(for: 2_000_000_000) {
                 results[number] != nil || refusals[number] != nil || connections[asked - 1] == nil
             }
+            try rules.throwIfBroken()
             if let result = results.removeValue(forKey: number) {
                 return Answer(bytes: result.reply, index: result.index, member: asked)
             }
@@ -187,8 +195,15 @@ final class TestCaller: ClientConnectionOwner {
         throw last
     }
 
+    /// Rejects a command or query that a real client would not send.
+    private func checkSize(of request: ByteBuffer) throws(FlotillaError) {
+        guard request.readableBytes > Limits.commandBytesMax else { return }
+        throw FlotillaError(.tooLarge, "a command or a query has more than \(Limits.commandBytesMax) bytes")
+    }
+
     func process(_ body: ByteBuffer) throws(FlotillaError) -> Answer {
-        try call(.commands) { uid, number, buffer in
+        try checkSize(of: body)
+        return try call(.commands) { uid, number, buffer in
             let start = buffer.writerIndex
             CommandBatch.begin(target: uid, into: &buffer)
             CommandBatch.append(correlation: number, into: &buffer) { $0.writeImmutableBuffer(body) }
@@ -197,7 +212,8 @@ final class TestCaller: ClientConnectionOwner {
     }
 
     func query(_ query: ByteBuffer, _ consistency: QueryConsistency, _ member: Int?) throws(FlotillaError) -> Answer {
-        try call(to: member, .queries, needsMajority: consistency == .consistent) { uid, number, buffer in
+        try checkSize(of: query)
+        return try call(to: member, .queries, needsMajority: consistency == .consistent) { uid, number, buffer in
             let start = buffer.writerIndex
             QueryBatch.begin(target: uid, consistency: consistency, into: &buffer)
             QueryBatch.append(correlation: number, into: &buffer) { $0.writeImmutableBuffer(query) }
@@ -248,6 +264,7 @@ final class TestCaller: ClientConnectionOwner {
         }
         // Leaves time for what the state machine does after the end of a session.
         pass(1_000_000_000)
+        try rules.throwIfBroken()
     }
 
     /// Tells the leader that the sessions are alive. It also learns the connection to which their messages must go.
@@ -260,9 +277,10 @@ final class TestCaller: ClientConnectionOwner {
         }
     }
 
-    func takeEvents(of session: SessionID) -> [SessionEvents.Event] {
+    func takeEvents(of session: SessionID) throws(FlotillaError) -> [SessionEvents.Event] {
         // Messages may still be in flight.
         pass(100_000_000)
+        try rules.throwIfBroken()
         return events.removeValue(forKey: session) ?? []
     }
 }

@@ -19,7 +19,10 @@ import NIOCore
 /// The cluster compares the replies and states of its members. If they differ, this call or the next throws `internalError`,
 /// whose message names the command and the field.
 ///
-/// Not thread-safe: use it only in the test that has made it.
+/// The members have the default size limits of a real node. If a member drops an invalid effect or fails to take a snapshot,
+/// the current or next call throws `internalError`. The command that caused the error has still been applied.
+///
+/// A test cluster is not thread-safe, so use it only in the test that created it.
 public final class TestCluster<Machine: StateMachine> {
     /// The result of a command.
     public struct Result {
@@ -36,7 +39,7 @@ public final class TestCluster<Machine: StateMachine> {
     private var world: World { stage.world }
     private var caller: TestCaller { stage.caller }
 
-    /// Whether members are compared; `true` by default.
+    /// Whether the cluster compares the replies and states of its members; `true` by default.
     public var comparesMembers: Bool {
         get { stage.determinism.isEnabled }
         set { stage.determinism.isEnabled = newValue }
@@ -50,7 +53,8 @@ public final class TestCluster<Machine: StateMachine> {
     ///   - members: the number of members, 1 to 7. They are numbered from 1.
     ///   - settings: the encoded configuration of the state machine.
     ///   - seed: for all random choices, such as the first leader and the delays of messages.
-    /// - Throws: `FlotillaError` if the state machine refuses its configuration.
+    /// - Throws: `FlotillaError` with `invalidArgument` if `members` is out of range, if the state machine rejects its
+    ///   configuration, or if a `CodableMachine` declares a property such as `versions` or `deadlines` with the wrong type.
     public init(
         of machine: Machine.Type = Machine.self, members: Int = 3, settings: ByteBuffer = ByteBuffer(), seed: UInt64 = 1
     ) throws(FlotillaError) {
@@ -69,17 +73,19 @@ public final class TestCluster<Machine: StateMachine> {
                 name: TestCaller.clusterName.description, machine: TestCaller.machineName, members: Array(0..<members))
         ]
         options.clients = 0
+        options.acceptsLargeCommands = true
         options.sessions = WorldOptions.Sessions(leaseMilliseconds: 10_000, retryNanoseconds: 1...1)
         stage = TestStage(
             World(Plan(seed: seed, options: options), machines: registry, settings: settings), configuration)
         for member in self.members { install(machine, on: member) }
         world.begin()
         guard world.awaitStart() else { throw caller.failure("start") }
+        try stage.rules.throwIfBroken()
     }
 
     // MARK: Commands and queries
 
-    /// Has the cluster apply a command, and returns the reply.
+    /// Applies a command on the cluster, and returns the reply.
     ///
     /// - Parameter session: a session that the command belongs to.
     /// - Throws: `FlotillaError` if there is no majority, the state machine has failed, or the session has ended.
@@ -90,8 +96,7 @@ public final class TestCluster<Machine: StateMachine> {
         try result(of: command, in: session).reply
     }
 
-    /// Has the cluster apply a command, and returns the reply with its index and the member that answered. Otherwise as
-    /// `process`.
+    /// Applies a command as `process` does, and returns the reply with its log index and the member that answered.
     public func result(
         of command: Machine.Command, in session: SessionID? = nil
     ) throws(FlotillaError) -> Result {
@@ -141,7 +146,7 @@ public final class TestCluster<Machine: StateMachine> {
     /// Returns the messages that the state machine has sent to a session since the last call.
     public func takeMessages(to session: SessionID) throws(FlotillaError) -> [Machine.Message] {
         var messages: [Machine.Message] = []
-        for event in caller.takeEvents(of: session) {
+        for event in try caller.takeEvents(of: session) {
             if case .message(let bytes, _) = event { messages.append(try read(bytes)) }
         }
         return messages
@@ -179,13 +184,14 @@ public final class TestCluster<Machine: StateMachine> {
     /// Starts a stopped member again, with the data on its disk.
     public func start(_ member: Int) { world.computers[member - 1].start() }
 
-    /// Gives a member other code of the state machine, as in a rolling upgrade. The member uses it from its next start
-    /// on.
+    /// Installs different state machine code on a member, which uses the code after its next restart.
+    ///
+    /// If the code has a declaration of the wrong type, the next throwing call reports `invalidArgument`.
     public func install<Other: StateMachine>(_ machine: Other.Type, on member: Int) {
         stage.install(MachineCode(machine, stage.configuration), on: member)
     }
 
-    /// Cuts a member off from all others. It keeps running, and clients still reach it.
+    /// Partitions a member from all other members. The member keeps running, and clients still reach it.
     public func isolate(_ member: Int) {
         for other in members where other != member {
             for (from, to) in [(member - 1, other - 1), (other - 1, member - 1)] where !world.network.isCut(from, to) {

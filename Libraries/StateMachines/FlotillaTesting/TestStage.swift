@@ -10,6 +10,7 @@ final class TestStage {
     /// The last serial of each session.
     var serials: [SessionID: UInt64] = [:]
     let determinism = DeterminismCheck()
+    let rules = RuleCheck()
     let configuration: MachineConfiguration
     /// All code that members have had.
     private var codes: [ObjectIdentifier: MachineCode] = [:]
@@ -17,12 +18,15 @@ final class TestStage {
     init(_ world: World, _ configuration: MachineConfiguration) {
         self.configuration = configuration
         self.world = world
-        caller = TestCaller(world)
+        caller = TestCaller(world, rules)
+        world.handlesEvent = { [rules] event, node in rules.check(event, of: node + 1) }
     }
 
     deinit { world.finish() }
 
     func install(_ code: MachineCode, on member: Int) {
+        // If the code rejects its configuration, the member reports that error when it starts.
+        if let machine = try? code.make() { rules.checkDeclarations(of: machine) }
         codes[code.id] = code
         world.machinesOfNodes[member - 1] = determinism.registry(of: code, for: member)
     }

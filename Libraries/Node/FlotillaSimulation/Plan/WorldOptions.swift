@@ -133,6 +133,9 @@ package struct WorldOptions: Equatable, Sendable {
     var namesakes: [Int: Int] = [:]
     package var electionTimeoutMilliseconds = 500
     var commandBytes = 2 << 10
+    /// Whether nodes accept commands as large as a real node does. `commandBytes` then only determines the initial size of
+    /// log files: the log creates a larger file when an entry needs one, which is much faster than simulating full files.
+    package var acceptsLargeCommands = false
     var sendWindowBytes = KernelConfiguration().sendWindowBytes
     var shortFrameBytes = KernelConfiguration().shortFrameBytes
     package var appendBytes = 4 << 10
@@ -146,7 +149,7 @@ package struct WorldOptions: Equatable, Sendable {
         configuration.raft = RaftSettings(
             electionTimeout: .milliseconds(electionTimeoutMilliseconds), appendBytes: appendBytes,
             followerWindowEntries: followerWindowEntries)
-        configuration.commandBytes = commandBytes
+        if !acceptsLargeCommands { configuration.commandBytes = commandBytes }
         configuration.sendWindowBytes = sendWindowBytes
         configuration.shortFrameBytes = shortFrameBytes
         configuration.machineUpgrade = upgradesByQuorum ? .quorum : .all

@@ -1,0 +1,38 @@
+import FlotillaKernel
+import FlotillaMachine
+import FlotillaWire
+
+/// Turns the mistakes of a state machine that a real node only logs into errors of a test cluster.
+final class RuleCheck {
+    /// The first error that has not been thrown yet.
+    private var pending: FlotillaError?
+
+    /// Records an error if the state machine has declarations that Flotilla ignores.
+    func checkDeclarations(of machine: HostedMachine) {
+        let messages = machine.ignoredDeclarations
+        if !messages.isEmpty { record(.invalidArgument, messages.joined(separator: ". ")) }
+    }
+
+    /// Records an error if the event reports a mistake of the state machine.
+    ///
+    /// - Returns: Whether the event reports such a mistake.
+    func check(_ event: KernelEvent, of member: Int) -> Bool {
+        switch event {
+        case .effectDropped(_, let reason) where reason != Kernel.noLeaderForEffect:
+            record(.internalError, "member \(member) dropped an effect of the state machine: \(reason)")
+        case .snapshotFailed(_, let reason):
+            record(.internalError, "member \(member) cannot take a snapshot of the state: \(reason)")
+        default: return false
+        }
+        return true
+    }
+
+    /// Throws the recorded error once, so that a test can expect the error and continue.
+    func throwIfBroken() throws(FlotillaError) {
+        if let error = pending.take() { throw error }
+    }
+
+    private func record(_ code: FlotillaError.Code, _ message: String) {
+        pending = pending ?? FlotillaError(code, message)
+    }
+}
