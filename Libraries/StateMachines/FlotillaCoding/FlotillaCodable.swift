@@ -1,3 +1,4 @@
+import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
@@ -35,13 +36,17 @@ public protocol FlotillaCodable: WireCodable, Codable {
 extension FlotillaCodable {
     /// Appends the value's encoding to a buffer, or a marker that every decoder rejects if the value cannot be encoded.
     public func encode(into buffer: inout ByteBuffer) {
-        let isWritten = try? CodedValue.write(self) { bytes -> Bool in
-            // A buffer holds no more.
-            guard buffer.writerIndex + bytes.count <= Int(UInt32.max) else { return false }
-            buffer.writeBytes(bytes)
-            return true
+        do {
+            let fits = try CodedValue.write(self) { bytes -> Bool in
+                guard buffer.writerIndex + bytes.count <= Int(UInt32.max) else { return false }
+                buffer.writeBytes(bytes)
+                return true
+            }
+            guard fits else { throw UnwritableValue(reason: "\(Self.self) does not fit into a buffer of 4 GiB") }
+        } catch {
+            EncodingFailures.report(error)
+            buffer.writeBytes(CodedValue.mark + [ItemKind.undefined])
         }
-        if isWritten != true { buffer.writeBytes(CodedValue.mark + [ItemKind.undefined]) }
     }
 
     /// Decodes a value and skips unknown fields, except in a query, where an unknown field is an error.

@@ -204,7 +204,11 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
         watched?.queryToRepeat(for: query, in: self)
     }
 
-    public override func freeze() -> StateSnapshot? { machine.snapshot() }
+    public override func freeze() -> StateSnapshot? {
+        do { return try EncodingFailures.rejecting { machine.snapshot() } } catch {
+            return StateSnapshot(from: error) { throw $0 }
+        }
+    }
 
     public override func restore(_ piece: ByteBuffer) throws(WireError) {
         if Machine.self is any WholeSnapshotMachine.Type { return pieces.append(piece) }

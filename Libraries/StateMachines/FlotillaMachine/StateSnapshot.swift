@@ -27,7 +27,7 @@ public struct StateSnapshot: Sendable {
         liveIndexes: @escaping @Sendable () -> LiveIndexes = { LiveIndexes() }
     ) {
         let cursor = Cursor(start)
-        self.next = { try next(&cursor.position) }
+        self.next = { try EncodingFailures.rejecting { try next(&cursor.position) } }
         self.liveIndexes = liveIndexes
     }
 
