@@ -17,6 +17,10 @@ extension Stub {
 private protocol Versioned {}
 extension Versioned { static var versions: ClosedRange<Int> { 0...1 } }
 
+private protocol Timed {}
+extension Timed { var deadlines: [Int: LeaderTime] { [:] } }
+
+private struct InheritedKeys: Stub, Timed {}
 private struct UUIDKeys: Stub { var deadlines: [UUID: LeaderTime] = [:] }
 private struct OptionalDates: Stub { var deadlines: [String: Date]? }
 private struct ComputedKeys: Stub { var deadlines: [Int: LeaderTime] { [:] } }
@@ -25,16 +29,9 @@ private struct IntRange: Stub { static let versions = 0...1 }
 private struct OneNumber: Stub { private static let versions = 1 }
 private struct OpenRange: Stub { static let versions: Range<MachineVersion> = 0..<2 }
 private struct InheritedRange: Stub, Versioned {}
-private struct InstanceRange: Stub { var versions: ClosedRange<MachineVersion> { 0...1 } }
-private struct FieldArray: Stub { static let droppedFields = ["old"] }
-private struct InstanceFields: Stub { var droppedFields: Set<String> { ["old"] } }
-private struct OptionalName: Stub { static let registryName: String? = "name" }
 private struct LiveBytes: Stub { var estimatedLiveBytes: Int { 1 } }
 private struct MemoryBytes: Stub { var estimatedMemoryBytes = 0 }
-private struct Overview: Stub { var overview: [String: Int] { [:] } }
 private struct IntVersion: Stub { static func introduced(_ command: Int) -> Int { 1 } }
-private struct InstanceVersion: Stub { func introduced(_ command: Int) -> MachineVersion { 1 } }
-private struct IntFloor: Stub { mutating func raiseNumbers(to floor: Int, at context: ApplyContext) {} }
 
 private struct Minimal: Stub {}
 private struct Correct: Stub {
@@ -60,6 +57,16 @@ public struct PublicMachineWithPrivateDeadlines: CodableMachine {
     public func answer(_ query: Int, at context: QueryContext) -> Int { query }
 }
 
+/// Must compile although its mistyped declarations and their types are less visible than the state machine.
+public struct PublicMachineWithPrivateMistakes: CodableMachine {
+    private struct Key: Hashable, Codable {}
+    private var deadlines: [Key: LeaderTime] = [:]
+    static let versions = 0...1
+    public init(configuration: MachineConfiguration) {}
+    public func apply(_ command: Int, at context: ApplyContext, effects: inout Effects) {}
+    public func answer(_ query: Int, at context: QueryContext) -> Int { query }
+}
+
 /// Declarations that have the name of a protocol requirement but do not implement the requirement.
 @Suite struct IgnoredDeclarationsTests {
     private func start(_ machine: (some StateMachine).Type) throws { _ = try TestCluster(of: machine, members: 1) }
@@ -67,18 +74,15 @@ public struct PublicMachineWithPrivateDeadlines: CodableMachine {
     @Test func `a test cluster names the declaration and its correct form`() {
         let mistakes: [String: [any StateMachine.Type]] = [
             "var deadlines: [String: LeaderTime]": [
-                UUIDKeys.self, OptionalDates.self, ComputedKeys.self, ComputedTree.self,
+                UUIDKeys.self, OptionalDates.self, ComputedKeys.self, ComputedTree.self, InheritedKeys.self,
+                PublicMachineWithPrivateMistakes.self,
             ],
             "static var versions: ClosedRange<MachineVersion>": [
-                IntRange.self, OneNumber.self, OpenRange.self, InheritedRange.self, InstanceRange.self,
+                IntRange.self, OneNumber.self, OpenRange.self, InheritedRange.self,
             ],
-            "static var droppedFields: Set<String>": [FieldArray.self, InstanceFields.self],
-            "static var registryName: String": [OptionalName.self],
             "var estimatedLiveBytes: Int?": [LiveBytes.self],
             "var estimatedMemoryBytes: Int?": [MemoryBytes.self],
-            "var overview: [NamedValue]": [Overview.self],
-            "static func introduced": [IntVersion.self, InstanceVersion.self],
-            "raiseNumbers(to floor: UInt64": [IntFloor.self],
+            "static func introduced": [IntVersion.self],
         ]
         for (remedy, machines) in mistakes {
             for machine in machines {

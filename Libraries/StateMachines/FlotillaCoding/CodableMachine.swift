@@ -50,42 +50,21 @@ where Command: FlotillaCodable {
     // The remaining requirements detect mistyped declarations; see CodableMachine+IgnoredDeclarations.swift.
     // Do not implement or call them.
 
-    associatedtype _Deadlines = Never
+    associatedtype _Deadlines: _MistypedDeadlines = Never
     @_documentation(visibility: internal) @_disfavoredOverload
     var deadlines: _Deadlines { get throws }
     associatedtype _Versions: _MistypedVersions = Never
     @_documentation(visibility: internal) @_disfavoredOverload
     static var versions: _Versions { get throws }
-    associatedtype _InstanceVersions: _VersionRange = Never
-    @_documentation(visibility: internal) @_disfavoredOverload
-    var versions: _InstanceVersions { get throws }
-    associatedtype _DroppedFields: _MistypedNames = Never
-    @_documentation(visibility: internal) @_disfavoredOverload
-    static var droppedFields: _DroppedFields { get throws }
-    associatedtype _InstanceDroppedFields: _NameSet = Never
-    @_documentation(visibility: internal) @_disfavoredOverload
-    var droppedFields: _InstanceDroppedFields { get throws }
-    associatedtype _RegistryName: _MistypedName = Never
-    @_documentation(visibility: internal) @_disfavoredOverload
-    static var registryName: _RegistryName { get throws }
     associatedtype _LiveBytes: _MistypedNumber = Never
     @_documentation(visibility: internal) @_disfavoredOverload
     var estimatedLiveBytes: _LiveBytes { get throws }
     associatedtype _MemoryBytes: _MistypedNumber = Never
     @_documentation(visibility: internal) @_disfavoredOverload
     var estimatedMemoryBytes: _MemoryBytes { get throws }
-    associatedtype _Overview: _MistypedOverview = Never
-    @_documentation(visibility: internal) @_disfavoredOverload
-    var overview: _Overview { get throws }
     associatedtype _Introduced: _MistypedNumber = Never
     @_documentation(visibility: internal) @_disfavoredOverload
     static func introduced(_ command: Command) throws -> _Introduced
-    associatedtype _InstanceIntroduced: _MistypedVersions = Never
-    @_documentation(visibility: internal) @_disfavoredOverload
-    func introduced(_ command: Command) throws -> _InstanceIntroduced
-    associatedtype _Floor: _MistypedFloor = Never
-    @_documentation(visibility: internal) @_disfavoredOverload
-    mutating func raiseNumbers(to floor: _Floor, at context: ApplyContext) throws
 }
 
 extension CodableMachine {

@@ -1,59 +1,42 @@
+import FlotillaMachine
 import FlotillaWire
+import HashTreeCollections
+
+#if canImport(FoundationEssentials)
+    import FoundationEssentials
+#else
+    import Foundation
+#endif
 
 // The types that the probes of `CodableMachine` recognise; see CodableMachine+IgnoredDeclarations.swift. The type of a
 // requirement's default implementation must not conform, or the compiler's inference can become ambiguous.
 
-/// A type that is mistaken for `ClosedRange<MachineVersion>`.
+/// A type that an application may declare instead of `ClosedRange<MachineVersion>`.
 public protocol _MistypedVersions {}
-/// A type that is mistaken for `Int?` or `MachineVersion`.
-public protocol _MistypedNumber: _MistypedVersions {}
-/// A type that is mistaken for `UInt64`.
-public protocol _MistypedFloor {}
-/// A type that is mistaken for `Set<String>`.
-public protocol _MistypedNames {}
-/// A type that is mistaken for `String`.
-public protocol _MistypedName {}
-/// A type that is mistaken for `[NamedValue]`.
-public protocol _MistypedOverview {}
-/// The type of a `versions` property that lacks `static`. Other types are ordinary state.
-public protocol _VersionRange {}
-/// The type of a `droppedFields` property that lacks `static`.
-public protocol _NameSet {}
+/// A type that an application may declare instead of `[String: LeaderTime]`.
+public protocol _MistypedDeadlines {}
+/// A type that an application may use instead of `String` for the keys of its deadlines.
+public protocol _MistypedKey {}
+/// A type that an application may declare instead of `MachineVersion` or `Int?`.
+public protocol _MistypedNumber: _MistypedVersions, _MistypedKey {}
 
 // `Never` means that the state machine has no such declaration.
-extension Never: _MistypedNumber, _MistypedFloor, _MistypedNames, _MistypedName, _MistypedOverview, _VersionRange,
-    _NameSet
-{}
+extension Never: _MistypedNumber, _MistypedDeadlines {}
 
-extension Int: _MistypedNumber, _MistypedFloor {}
-extension Int32: _MistypedNumber, _MistypedFloor {}
-extension Int64: _MistypedNumber, _MistypedFloor {}
-extension UInt: _MistypedNumber, _MistypedFloor {}
-extension UInt8: _MistypedNumber {}
+extension Int: _MistypedNumber {}
+extension Int32: _MistypedNumber {}
+extension Int64: _MistypedNumber {}
+extension UInt: _MistypedNumber {}
 extension UInt16: _MistypedNumber {}
-extension UInt32: _MistypedNumber, _MistypedFloor {}
+extension UInt32: _MistypedNumber {}
 extension UInt64: _MistypedNumber {}
-extension Double: _MistypedNumber, _MistypedFloor {}
-extension MachineVersion: _MistypedVersions {}
 
-extension ClosedRange: _VersionRange {}
+extension MachineVersion: _MistypedVersions {}
 extension ClosedRange: _MistypedVersions where Bound: _MistypedNumber {}
 extension Range: _MistypedVersions {}
-extension PartialRangeFrom: _MistypedVersions {}
-extension PartialRangeThrough: _MistypedVersions {}
-extension PartialRangeUpTo: _MistypedVersions {}
+extension Array: _MistypedVersions where Element: _MistypedVersions {}
 
-extension Array: _MistypedVersions, _MistypedNames, _NameSet {}
-extension Set: _MistypedVersions, _NameSet {}
-extension Set: _MistypedNames where Element: CodingKey {}
-extension Dictionary: _MistypedOverview where Key == String, Value: _MistypedNumber {}
-extension NamedValue: _MistypedOverview {}
-
-extension Optional: _MistypedVersions, _MistypedNames, _MistypedName {}
-extension Optional: _MistypedNumber where Wrapped: UnsignedInteger {}
-extension Optional: _MistypedOverview where Wrapped == [NamedValue] {}
-
-extension String: _MistypedNames {}
-extension Substring: _MistypedName {}
-extension StaticString: _MistypedName {}
-extension ClusterName: _MistypedName {}
+extension UUID: _MistypedKey {}
+extension SessionID: _MistypedKey {}
+extension Dictionary: _MistypedDeadlines where Key: _MistypedKey, Value == LeaderTime {}
+extension TreeDictionary: _MistypedDeadlines where Key == String, Value == LeaderTime {}

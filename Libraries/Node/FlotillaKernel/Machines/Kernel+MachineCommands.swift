@@ -8,7 +8,7 @@ import NIOCore
 /// Entries that are appended for machines: commands that they issue, and events that they are told of through the log.
 extension Kernel {
     /// The reason of `KernelEvent.effectDropped` during an election or a partition. The state machine is not at fault.
-    package static let noLeaderForEffect = "nobody is known who leads and would append a command"
+    package static let noLeaderForEffect = "no leader is known that could append the command"
 
     /// Appends the commands and events that wait, if the server can append now.
     func appendForMachine(of server: HostedServer) {
@@ -51,7 +51,7 @@ extension Kernel {
         // A machine can't send its command again. If a later version may have it, it is appended without a mark.
         if let refusal, isVersionKnown(to: server) { return dropEffect(of: server, refusal.message) }
         guard case .success(let index) = server.core.propose(count: 1) else {
-            return dropEffect(of: server, "it does not lead any more")
+            return dropEffect(of: server, Self.noLeaderForEffect)
         }
         append(.command, body: body, at: index, for: server, mark: refusal == nil ? check.mark : 0)
         if case .notify(let session, let correlation) = reply {
