@@ -18,7 +18,7 @@ import Testing
         let store = try StoreService(in: directory, of: Usernames.self)
         try await withThrowingTaskGroup { group in
             group.addTask { try await store.run() }
-            try await store.waitForLeader()
+            try await store.waitUntilReady()
             #expect(try await store.cluster(of: Usernames.self).process(.claim(name: "anna")).reply)
             group.cancelAll()
         }

@@ -88,7 +88,7 @@ import Foundation
             for _ in 0..<10 {
                 try await Task.sleep(for: .milliseconds(500))
                 guard try await !tree.exists("/held/\(lease.id)"), !Task.isCancelled else { continue }
-                await journal.report(SoakFailure("lease \(lease.id) has ended under its work", about: "tree"))
+                journal.report(SoakFailure("lease \(lease.id) has ended under its work", about: "tree"))
             }
         }
     }
