@@ -59,7 +59,19 @@ import Testing
                     return taken.remove(name) != nil
                 }
             }
+            mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
+                if case .versionChanged(let old, let new) = event, old < 1, new >= 1 {
+                    taken.insert("admin")
+                }
+            }
             func answer(_ name: String, at context: QueryContext) -> Bool { taken.contains(name) }
+        }
+
+        @Test func `a new command waits for all members`() throws {
+            let mixed = try TestCluster(of: OldUsernames.self).upgrade(member: 1, to: Usernames.self)
+            try mixed.transferLeadership(to: 1)
+            let error = #expect(throws: FlotillaError.self) { try mixed.process(.release(name: "anna")) }
+            #expect(error?.code == .unsupported)
         }
 
         @Test func `new code reads the old snapshot and log`() throws {

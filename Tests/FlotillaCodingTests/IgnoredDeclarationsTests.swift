@@ -29,6 +29,7 @@ private struct IntRange: Stub { static let versions = 0...1 }
 private struct OneNumber: Stub { private static let versions = 1 }
 private struct OpenRange: Stub { static let versions: Range<MachineVersion> = 0..<2 }
 private struct InheritedRange: Stub, Versioned {}
+private struct FieldArray: Stub { static let droppedFields = ["old"] }
 private struct LiveBytes: Stub { var estimatedLiveBytes: Int { 1 } }
 private struct MemoryBytes: Stub { var estimatedMemoryBytes = 0 }
 private struct IntVersion: Stub { static func introduced(_ command: Int) -> Int { 1 } }
@@ -80,6 +81,7 @@ public struct PublicMachineWithPrivateMistakes: CodableMachine {
             "static var versions: ClosedRange<MachineVersion>": [
                 IntRange.self, OneNumber.self, OpenRange.self, InheritedRange.self,
             ],
+            "static var droppedFields: Set<String>": [FieldArray.self],
             "var estimatedLiveBytes: Int?": [LiveBytes.self],
             "var estimatedMemoryBytes: Int?": [MemoryBytes.self],
             "static func introduced": [IntVersion.self],

@@ -17,6 +17,7 @@ extension CodableMachine {
                 "versions", Self.versions == 0...0 ? _Versions.self : Never.self,
                 "static var versions: ClosedRange<MachineVersion>"
             ),
+            ("droppedFields", _DroppedFields.self, "static var droppedFields: Set<String>"),
             ("introduced", _Introduced.self, "static func introduced(_ command: Command) -> MachineVersion"),
             ("estimatedLiveBytes", _LiveBytes.self, "var estimatedLiveBytes: Int?"),
             ("estimatedMemoryBytes", _MemoryBytes.self, "var estimatedMemoryBytes: Int?"),
@@ -50,6 +51,8 @@ extension CodableMachine {
     public var _probeDeadlines: _Deadlines { get throws { throw ProbeCalled() } }
     @_disfavoredOverload @_implements(CodableMachine,versions)
     public static var _probeVersions: _Versions { get throws { throw ProbeCalled() } }
+    @_disfavoredOverload @_implements(CodableMachine,droppedFields)
+    public static var _probeDroppedFields: _DroppedFields { get throws { throw ProbeCalled() } }
     @_disfavoredOverload @_implements(CodableMachine,estimatedLiveBytes)
     public var _probeLiveBytes: _LiveBytes { get throws { throw ProbeCalled() } }
     @_disfavoredOverload @_implements(CodableMachine,estimatedMemoryBytes)

@@ -56,6 +56,9 @@ where Command: FlotillaCodable {
     associatedtype _Versions: _MistypedVersions = Never
     @_documentation(visibility: internal) @_disfavoredOverload
     static var versions: _Versions { get throws }
+    associatedtype _DroppedFields: _MistypedNames = Never
+    @_documentation(visibility: internal) @_disfavoredOverload
+    static var droppedFields: _DroppedFields { get throws }
     associatedtype _LiveBytes: _MistypedNumber = Never
     @_documentation(visibility: internal) @_disfavoredOverload
     var estimatedLiveBytes: _LiveBytes { get throws }

@@ -19,9 +19,11 @@ public protocol _MistypedDeadlines {}
 public protocol _MistypedKey {}
 /// A type that an application may declare instead of `MachineVersion` or `Int?`.
 public protocol _MistypedNumber: _MistypedVersions, _MistypedKey {}
+/// A type that an application may declare instead of `Set<String>`.
+public protocol _MistypedNames {}
 
 // `Never` means that the state machine has no such declaration.
-extension Never: _MistypedNumber, _MistypedDeadlines {}
+extension Never: _MistypedNumber, _MistypedDeadlines, _MistypedNames {}
 
 extension Int: _MistypedNumber {}
 extension Int32: _MistypedNumber {}
@@ -35,6 +37,8 @@ extension MachineVersion: _MistypedVersions {}
 extension ClosedRange: _MistypedVersions where Bound: _MistypedNumber {}
 extension Range: _MistypedVersions {}
 extension Array: _MistypedVersions where Element: _MistypedVersions {}
+
+extension Array: _MistypedNames where Element == String {}
 
 extension UUID: _MistypedKey {}
 extension SessionID: _MistypedKey {}

@@ -57,6 +57,23 @@ extension TestCluster {
         try performUpgrade(to: machine, rollbackCheck: checksRollback ? .always : .never)
     }
 
+    /// Restarts one member with new code, while the other members keep the old code.
+    ///
+    /// Use this method to test the middle of a rolling upgrade, in which a new version is not active yet.
+    ///
+    /// - Returns: The same cluster, with the command and query types of the new code.
+    /// - Throws: `FlotillaError` with `halted` if the member cannot decode its log or its snapshot.
+    @discardableResult
+    public func upgrade<Next: StateMachine>(
+        member: Int, to machine: Next.Type
+    ) throws(FlotillaError) -> TestCluster<Next> {
+        stop(member)
+        install(machine, on: member)
+        start(member)
+        try catchUp(member)
+        return TestCluster<Next>(stage)
+    }
+
     private enum RollbackCheck { case always, unlessVersionIsAdded, never }
 
     private func performUpgrade<Next: StateMachine>(
@@ -68,12 +85,7 @@ extension TestCluster {
         try stage.determinism.throwIfMistaken()
         // The test may go back to the old code.
         defer { stage.determinism.forgetMistake() }
-        for member in members {
-            stop(member)
-            install(machine, on: member)
-            start(member)
-            try catchUp(member)
-        }
+        for member in members { try upgrade(member: member, to: machine) }
         try stage.caller.wait("run version \(Next.versions.upperBound)") {
             stage.world.servers(of: 0).allSatisfy { $0.server.machineVersion == Next.versions.upperBound }
         }
