@@ -197,8 +197,7 @@ struct Restoration {
     ///
     /// - Throws: `FlotillaError` with `busy` when it has the entry and has not applied it yet.
     private func has(_ index: LogIndex, _ place: ServerPlace) async throws -> Bool {
-        let servers = try await client.overview(at: place.address, timeout: Self.patience).servers
-        let values = servers.first { $0.uid == place.uid }?.values ?? []
+        let values = try await metrics(of: place)
         func value(_ name: String) -> UInt64 { values.first { $0.name == name }?.value ?? 0 }
         guard value("last_index") >= index.rawValue else { return false }
         guard value("applied_index") >= index.rawValue else {
@@ -266,10 +265,18 @@ struct Restoration {
             try await client.takeSnapshot(of: place, timeout: Self.patience)
         }
         let found = try await SnapshotDigest(client: client, server: place, retrying: retrying).run()
-        guard found == expected else {
-            throw ArchiveError(
-                .different,
-                "the state of \(place.id) is not that of \(source.label): \(found) instead of \(expected)")
-        }
+        guard found != expected else { return }
+        let check = RestoredStateCheck(
+            machine: source.machine,
+            difference:
+                "the encoded state of \(place.id) (\(found.bytes) bytes) differs from \(source.label) (\(expected.bytes) bytes)"
+        )
+        let values = try await retrying.run("the status of \(place.id)") { try await metrics(of: place) }
+        report(try check.accept(unknownFields: values.first { $0.name == "unknown_fields_total" }?.value))
+    }
+
+    private func metrics(of place: ServerPlace) async throws -> [NamedValue] {
+        let servers = try await client.overview(at: place.address, timeout: Self.patience).servers
+        return servers.first { $0.uid == place.uid }?.values ?? []
     }
 }
