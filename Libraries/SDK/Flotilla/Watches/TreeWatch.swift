@@ -19,7 +19,7 @@ public struct TreeWatch: AsyncSequence, Sendable {
         fileprivate var items: TreePages?
         fileprivate var changes: ArraySlice<Tree.Change> = []
 
-        /// Waits for the next change. At a graceful shutdown, returns `nil` after the changes already received.
+        /// Waits for the next change. At a graceful shutdown, returns `nil` after the current batch of changes.
         ///
         /// - Throws: `FlotillaError`, with `compacted` if unread changes are no longer in the history.
         ///   `CancellationError` if the task is cancelled.
