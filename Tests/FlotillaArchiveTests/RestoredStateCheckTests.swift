@@ -4,14 +4,19 @@ import Testing
 
 @Suite struct RestoredStateCheckTests {
     @Test func `an application's state may have gained a field since the backup`() throws {
-        let warning = try RestoredStateCheck(machine: "Till", difference: "they differ").accept(unknownFields: 0)
+        let warning = try RestoredStateCheck(machine: "Till", unknownFields: 0).warning(about: "they differ")
         #expect(warning.hasPrefix("warning: they differ"))
     }
 
-    @Test(arguments: [("kv", 0), ("Till", 1), ("Till", nil)] as [(String, UInt64?)])
+    @Test func `a discarded field fails the restore, even if the states are never compared`() {
+        let error = #expect(throws: ArchiveError.self) { try RestoredStateCheck(machine: "Till", unknownFields: 1) }
+        #expect(error?.code == .different)
+    }
+
+    @Test(arguments: [("kv", 0), ("Till", nil)] as [(String, UInt64?)])
     func `a difference that may mean lost data fails the restore`(machine: String, unknownFields: UInt64?) {
         let error = #expect(throws: ArchiveError.self) {
-            try RestoredStateCheck(machine: machine, difference: "they differ").accept(unknownFields: unknownFields)
+            try RestoredStateCheck(machine: machine, unknownFields: unknownFields).warning(about: "they differ")
         }
         #expect(error?.code == .different)
     }

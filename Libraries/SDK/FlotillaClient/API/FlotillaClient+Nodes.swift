@@ -32,6 +32,16 @@ extension FlotillaClient {
         try await overview(at: address, deadline(timeout))
     }
 
+    /// Returns the status of one member, usually without fetching the status of the node's other members.
+    package func status(of member: ServerPlace, timeout: Duration) async throws -> NodeOverview.Server? {
+        let deadline = deadline(timeout)
+        // A space sorts before every other node name, so the page starts with the members of this cluster.
+        let start = ServerID(cluster: try ClusterName(member.id.name), node: try NodeName(" "))
+        let page = try await overview(at: member.address, after: start, limit: 1, deadline)
+        if let found = page.servers.first(where: { $0.uid == member.uid }) { return found }
+        return try await overview(at: member.address, deadline).servers.first { $0.uid == member.uid }
+    }
+
     /// Connects two nodes, so that they can host members of the same clusters.
     ///
     /// Neither node needs the other node's address in its configuration. The call returns when the nodes are connected.
@@ -64,9 +74,9 @@ extension FlotillaClient {
 
     /// Requests one page of an overview. Pages are small, so that the request does not delay the node's other work.
     private func overview(
-        at address: NodeAddress, after server: ServerID?, _ deadline: NIODeadline
+        at address: NodeAddress, after server: ServerID?, limit: UInt32 = 512, _ deadline: NIODeadline
     ) async throws -> NodeOverview {
-        let response = try await send(.overview(after: server, limit: 512), to: address, deadline)
+        let response = try await send(.overview(after: server, limit: limit), to: address, deadline)
         guard case .nodeOverview(let overview) = response else { throw response.unexpected }
         return overview
     }

@@ -160,6 +160,7 @@ struct Restoration {
         _ snapshot: (metadata: SnapshotMetadata, state: SnapshotVerifier.State)?, _ rewriter: inout LogRewriter
     ) async throws {
         if let snapshot { try await upload(to: place, SnapshotUpload(snapshot.metadata, of: cluster, on: member)) }
+        let check = snapshot == nil ? nil : try await checkLoadedState(of: place)
         var (log, unsent) = (rewriter, ByteBuffer())
         func send(through last: LogIndex) async throws {
             guard unsent.readableBytes > 0 else { return }
@@ -175,11 +176,11 @@ struct Restoration {
         }
         try await send(through: log.last.index)
         rewriter = log
-        guard let snapshot, rewriter.last.index == snapshot.metadata.index else { return }
+        guard let snapshot, let check, rewriter.last.index == snapshot.metadata.index else { return }
         // Compare before the server leads. A leader's state may change by itself: timers, sessions, versions.
         let noop = rewriter.noop()
         try await append(noop, through: rewriter.last.index, to: place)
-        try await compare(place, snapshot.state)
+        try await compare(place, snapshot.state, check)
     }
 
     /// Sends entries to the first member, and waits until it has applied them.
@@ -257,8 +258,16 @@ struct Restoration {
 
     // MARK: Checking the result
 
+    private func checkLoadedState(of place: ServerPlace) async throws -> RestoredStateCheck {
+        let values = try await retrying.run("the status of \(place.id)") { try await metrics(of: place) }
+        let unknownFields = values.first { $0.name == "unknown_fields_total" }?.value
+        return try RestoredStateCheck(machine: source.machine, unknownFields: unknownFields)
+    }
+
     /// Has the new server write a snapshot, and compares that with what was archived.
-    private func compare(_ place: ServerPlace, _ expected: SnapshotVerifier.State) async throws {
+    private func compare(
+        _ place: ServerPlace, _ expected: SnapshotVerifier.State, _ check: RestoredStateCheck
+    ) async throws {
         step("comparing \(place.id) with \(source.label)")
         // If the request times out, the server still writes the snapshot, and the request is repeated.
         try await retrying.run("a snapshot of \(place.id)") {
@@ -266,17 +275,12 @@ struct Restoration {
         }
         let found = try await SnapshotDigest(client: client, server: place, retrying: retrying).run()
         guard found != expected else { return }
-        let check = RestoredStateCheck(
-            machine: source.machine,
-            difference:
-                "the encoded state of \(place.id) (\(found.bytes) bytes) differs from \(source.label) (\(expected.bytes) bytes)"
-        )
-        let values = try await retrying.run("the status of \(place.id)") { try await metrics(of: place) }
-        report(try check.accept(unknownFields: values.first { $0.name == "unknown_fields_total" }?.value))
+        let difference =
+            "the encoded state of \(place.id) (\(found.bytes) bytes) differs from \(source.label) (\(expected.bytes) bytes)"
+        report(try check.warning(about: difference))
     }
 
     private func metrics(of place: ServerPlace) async throws -> [NamedValue] {
-        let servers = try await client.overview(at: place.address, timeout: Self.patience).servers
-        return servers.first { $0.uid == place.uid }?.values ?? []
+        try await client.status(of: place, timeout: Self.patience)?.values ?? []
     }
 }
