@@ -13,7 +13,8 @@ package enum MachineWarning: Equatable, Sendable, CustomStringConvertible {
         case .lostFields(let server, let fields):
             """
             the snapshot of \(server) was restored without \(fields.joined(separator: ", ")), which this code does not have. The \
-            values are lost with the next snapshot. Go back to code that has them, or declare them in `droppedFields`
+            values are lost with the next snapshot. That is expected after you roll back a release that added the fields. \
+            Otherwise, run code that has the fields, or list them in `droppedFields`
             """
         case .copiedState(let server, let milliseconds):
             """

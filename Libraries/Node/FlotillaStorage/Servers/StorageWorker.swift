@@ -216,7 +216,7 @@ package final class StorageWorker: Sendable {
         } catch let error as StorageError {
             throw error
         } catch {
-            throw StorageError(.machine, "the state machine of \(uid) can't be serialized: \(error)")
+            throw StorageError(.machine, "the state cannot be encoded: \(error)")
         }
     }
 

@@ -58,7 +58,15 @@ struct Restoration {
             }
             try await replacement.freeName(for: verified.needs, on: nodes, NodeCapabilities(client, nodes: nodes))
         }
-        let end = try await startFirstMember(of: verified, at: site)
+        let end: End
+        do {
+            end = try await startFirstMember(of: verified, at: site)
+        } catch let failure as RestoreFailure where !replacement.holders.isEmpty {
+            throw RestoreFailure(
+                cause: failure.cause,
+                advice: "\(failure.advice) The previous cluster \(name) was already deleted; see `restore --discarded`."
+            )
+        }
         return (end, try await members.add(on: nodes))
     }
 
