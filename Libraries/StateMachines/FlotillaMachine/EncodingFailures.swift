@@ -1,22 +1,24 @@
-import Synchronization
-
 /// Reports values that could not be encoded while a snapshot was being written.
 ///
 /// `WireCodable.encode(into:)` cannot throw, so a `Codable` value that fails writes an undecodable marker instead. A
 /// snapshot with such a marker must be discarded, because the snapshot would replace the only copy of the state.
-package final class EncodingFailures: Sendable {
+///
+/// The type is unchecked because only the synchronous calls inside `rejecting(in:)` use an instance.
+package final class EncodingFailures: @unchecked Sendable {
     @TaskLocal private static var current: EncodingFailures?
 
-    private let first = Mutex<(any Error)?>(nil)
+    private var first: (any Error)?
 
     /// Does nothing outside `rejecting(in:)`.
-    package static func report(_ error: any Error) { current?.first.withLock { $0 = $0 ?? error } }
+    package static func report(_ error: any Error) {
+        if let current, current.first == nil { current.first = error }
+    }
 
     /// Runs `body`, and throws the first failure that was reported during the call.
     static func rejecting<Value>(in body: () throws -> Value) throws -> Value {
         let failures = EncodingFailures()
         let value = try $current.withValue(failures, operation: body)
-        if let error = failures.first.withLock({ $0 }) { throw error }
+        if let error = failures.first { throw error }
         return value
     }
 }
