@@ -414,12 +414,23 @@ let releasedApplications: [Target] = [
     released("Stamps", at: "4a5ec97", ["FlotillaCoding", nioCore]),
     released("Hotel", at: "4a5ec97", ["FlotillaEmbedded", "FlotillaCoding", logging, lifecycle]),
     released("Warehouse", at: "0712b7e", ["Flotilla"]),
-    released("Library", at: "0712b7e", ["FlotillaEmbedded", "FlotillaFoundation", logging]),
+    released("Library", at: "0712b7e", ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", logging]),
     released(
-        "Bakery", at: "710bbee", ["FlotillaEmbedded", "FlotillaFoundation", "FlotillaResult", hashTrees, logging]),
+        "Bakery", at: "710bbee",
+        ["FlotillaEmbedded", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult", hashTrees, logging]),
 ]
 
 // MARK: The package
+
+// SwiftPM recompiles a target only if a direct dependency has changed. A product therefore lists every module that it
+// re-exports, or an application's stale object files could crash after an update of Flotilla.
+let clientModules = ["Flotilla", "FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire"]
+let kitModules = ["FlotillaKit", "FlotillaCoding", "FlotillaFoundation", "FlotillaResult"] + clientModules
+let embeddedKitModules =
+    [
+        "FlotillaEmbeddedKit", "FlotillaEmbedded", "FlotillaNode", "FlotillaKernel", "FlotillaConsensus",
+        "FlotillaStorage",
+    ] + kitModules
 
 let products: [Product] = [
     .executable(name: "flotilla", targets: ["FlotillaCommand"]),
@@ -428,10 +439,10 @@ let products: [Product] = [
     .executable(name: "flotilla-exporter", targets: ["FlotillaExporterCommand"]),
     .executable(name: "flotilla-etcd", targets: ["FlotillaEtcdCommand"]),
     .executable(name: "flotilla-simulate", targets: ["FlotillaSimulateCommand"]),
-    .library(name: "FlotillaKit", targets: ["FlotillaKit"]),
-    .library(name: "FlotillaEmbeddedKit", targets: ["FlotillaEmbeddedKit"]),
-    .library(name: "FlotillaTestKit", targets: ["FlotillaTestKit"]),
-    .library(name: "Flotilla", targets: ["Flotilla"]),
+    .library(name: "FlotillaKit", targets: kitModules),
+    .library(name: "FlotillaEmbeddedKit", targets: embeddedKitModules),
+    .library(name: "FlotillaTestKit", targets: ["FlotillaTestKit", "FlotillaTesting"] + embeddedKitModules),
+    .library(name: "Flotilla", targets: clientModules),
     .library(
         name: "FlotillaClient", targets: ["FlotillaClient", "FlotillaMachine", "FlotillaMachines", "FlotillaWire"]),
     .library(
@@ -442,10 +453,7 @@ let products: [Product] = [
         ]),
     .library(
         name: "FlotillaEmbedded",
-        targets: [
-            "FlotillaEmbedded", "FlotillaNode", "FlotillaClient", "FlotillaMachine", "FlotillaMachines",
-            "FlotillaWire",
-        ]),
+        targets: ["FlotillaEmbedded", "FlotillaNode"] + clientModules),
     .library(name: "FlotillaCoding", targets: ["FlotillaCoding", "FlotillaMachine", "FlotillaWire"]),
     .library(
         name: "FlotillaFoundation",
