@@ -43,6 +43,7 @@ package func limitingAtGracefulShutdown<Value>(
     defer { timer.withLock { $0?.cancel() } }
     return try await withGracefulShutdownHandler(operation: wait) {
         let started = Task {
+            // This sleep is the timeout. The task is cancelled when the wait ends.
             try await Task.sleep(for: limit)
             interrupt()
         }
