@@ -2,8 +2,8 @@ import FlotillaWire
 
 /// The events of a world, in order: a hash of all of them, and the latest ones for people to read.
 ///
-/// The hash covers every event, so two runs with the same hash did the same. Events are stored as numbers, and are
-/// formatted only when they are printed.
+/// The hash covers every event, storage job and log record, so two runs with the same hash did the same. Events are
+/// stored as numbers, and are formatted only when they are printed.
 package struct Trace {
     /// The kinds of events.
     package enum Kind: UInt8 {
@@ -75,7 +75,8 @@ package struct Trace {
         }
     }
 
-    private mutating func mix(_ word: UInt64) {
+    /// Adds a number to the hash without recording an event.
+    mutating func mix(_ word: UInt64) {
         hash = (hash ^ word) &* 0x0000_0100_0000_01b3
         hash ^= hash >> 29
     }

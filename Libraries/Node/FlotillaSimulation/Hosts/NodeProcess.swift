@@ -261,6 +261,8 @@ package final class NodeProcess: Party, @unchecked Sendable {
     private func carryOut() {
         guard let kernel else { return }
         let output = kernel.takeOutput()
+        for record in output.records { world.trace.mix(record) }
+        for job in output.jobs { world.trace.mix(job) }
         if !output.settledDeletions.isEmpty { log?.forgetDeletions(output.settledDeletions) }
         if !output.records.isEmpty { submit(output.records) }
         for link in output.links { flush(link) }
