@@ -89,10 +89,10 @@ func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 
 // A library imports only the libraries that precede it.
 let libraries: [Target] = [
-    .target(name: "CFlotilla", path: "Libraries/Protocol/CFlotilla", cSettings: [.define("_GNU_SOURCE")]),
+    .target(name: "CFlotilla", path: "Libraries/Support/CFlotilla", cSettings: [.define("_GNU_SOURCE")]),
     library("FlotillaWire", in: "Protocol", ["CFlotilla", nioCore], settings: hot),
     // Decoding of text files, arguments and environment variables.
-    library("FlotillaText", in: "Protocol", ["FlotillaWire"]),
+    library("FlotillaText", in: "Support", ["FlotillaWire"]),
     library("FlotillaAccess", in: "Protocol", ["FlotillaWire"]),
     library("FlotillaConsensus", in: "Node", ["FlotillaWire"], settings: hot + counted),
     library("FlotillaFleet", in: "Node", ["FlotillaWire", "FlotillaConsensus"], settings: hot + counted),
@@ -110,7 +110,7 @@ let libraries: [Target] = [
             "FlotillaMachine",
             nioCore, deque, heap,
         ], settings: hot + counted),
-    library("FlotillaDNS", in: "Protocol", [nioCore, nioPosix]),
+    library("FlotillaDNS", in: "Support", [nioCore, nioPosix]),
     // Certificates, keys and TLS, for clients and servers.
     library(
         "FlotillaSecurity", in: "Protocol",

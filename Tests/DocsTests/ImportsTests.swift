@@ -5,9 +5,9 @@ import Testing
 @Suite struct ImportsTests {
     /// From the lowest to the highest, as in Package.swift.
     private static let layers = [
-        "Protocol/CFlotilla", "Protocol/FlotillaWire", "Protocol/FlotillaText", "Protocol/FlotillaAccess",
+        "Support/CFlotilla", "Protocol/FlotillaWire", "Support/FlotillaText", "Protocol/FlotillaAccess",
         "Node/FlotillaConsensus", "Node/FlotillaFleet", "Node/FlotillaStorage", "StateMachines/FlotillaMachine",
-        "StateMachines/FlotillaMachines", "StateMachines/FlotillaCoding", "Node/FlotillaKernel", "Protocol/FlotillaDNS",
+        "StateMachines/FlotillaMachines", "StateMachines/FlotillaCoding", "Node/FlotillaKernel", "Support/FlotillaDNS",
         "Protocol/FlotillaSecurity", "Node/FlotillaNode", "Node/FlotillaSimulation", "StateMachines/FlotillaTesting",
         "SDK/FlotillaClient", "SDK/FlotillaStore", "SDK/Flotilla", "SDK/FlotillaEmbedded",
         // The highest, as only a program may choose their conformances.
