@@ -36,7 +36,7 @@ import NIOCore
 ///
 /// - `Turn`: the end of a turn and its budget of time, deadlines, periodic checks
 /// - `Clocks`: wall clocks, and the times that entries carry
-/// - `Connections`: frames in and out
+/// - `Connections`: the handshake, and frames in and out
 /// - `Sending`: how clusters share the connection to another node
 /// - `Answers`: how they share the memory for answers, and the work that waits for it
 /// - `Room`: how they share the node's memory and disk, and what is refused near a limit

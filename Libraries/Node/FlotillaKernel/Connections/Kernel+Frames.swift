@@ -4,50 +4,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Connections: opened, identified by a hello, closed; and the frames that arrive on them.
+/// Splits received bytes into frames, dispatches each frame to its handler, and writes frames to other nodes.
 extension Kernel {
-    /// To be called when another process has connected to this node.
-    ///
-    /// - Parameters:
-    ///   - speaker: who that is, as far as the connection shows.
-    ///   - address: the other end of the connection, for the log of the process.
-    public func accepted(as speaker: Speaker = .anybody, from address: NodeAddress? = nil) -> Link {
-        links.add(.unidentified(dialled: nil), Caller(speaker: speaker, address: address), now: now)
-    }
-
-    /// To be called when a connection that `output.dials` asked for is open.
-    ///
-    /// - Parameter speaker: who has answered, as far as the connection shows.
-    public func connected(_ dial: Dial, as speaker: Speaker = .anybody) -> Link {
-        let caller = Caller(speaker: speaker, address: dial.address)
-        guard let peer = peers.first(where: { $0.dial == dial.number }) else {
-            let link = links.add(.refused, caller, now: now)
-            link.closesAfterFlush = true
-            markDirty(link)
-            return link
-        }
-        let link = links.add(.unidentified(dialled: peer), caller, now: now)
-        let hello = Hello(role: .peer(identity, .log, start), features: Hello.nodeFeatures)
-        link.write { $0.writeFrame(.hello) { hello.encode(into: &$0) } }
-        markDirty(link)
-        return link
-    }
-
-    /// To be called when a connection that `output.dials` asked for could not be made.
-    public func connectFailed(_ dial: Dial) {
-        if let peer = peers.first(where: { $0.dial == dial.number }) { dialEnded(peer, failed: true) }
-    }
-
-    /// To be called when a connection is closed, by whichever side.
-    public func closed(_ id: LinkID, reason: String) {
-        guard let link = links.remove(id) else { return }
-        switch link.role {
-        case .unidentified(let dialled?): dialEnded(dialled, failed: true)
-        case .peer(let peer): connectionClosed(link, of: peer, reason: reason)
-        case .unidentified(nil), .client, .limitedClient, .refused: break
-        }
-    }
-
     /// Takes all complete frames out of `buffer`, and leaves the beginning of the next one there.
     ///
     /// - Throws: `WireError` if the bytes break the protocol. The owner must then close the connection, once it has
@@ -95,67 +53,6 @@ extension Kernel {
         case .client: try receiveFromClient(header, body, on: link)
         case .limitedClient: try receiveFromLimitedClient(header, body, on: link)
         case .refused: break
-        }
-    }
-
-    // MARK: Hello
-
-    /// Receives the first frame of a connection: the hello of the process that has connected, or the answer to this
-    /// node's own.
-    private func receiveHello(
-        _ header: FrameHeader, _ body: ByteBuffer, on link: Link, dialled: Peer?
-    ) throws(WireError) {
-        var reader = WireReader(body)
-        if dialled != nil || link.greeting != nil, header.type == FrameType.error.rawValue {
-            let error = try FlotillaError(from: &reader)
-            return refuseConnection(
-                link, FlotillaError(.refused, "refused by the other side: \(error)"), sendsError: false)
-        }
-        guard !isForgotten else { return refuseConnection(link, refusalWhenForgotten, sendsError: true) }
-        if let greeting = link.greeting {
-            return try receiveIntroduction(header, body, greeting, on: link, dialled: dialled)
-        }
-        guard header.type == (dialled == nil ? FrameType.hello : FrameType.welcome).rawValue else {
-            throw WireError(.malformed, "frame of type \(header.type) before hello")
-        }
-        let hello: Hello
-        do { hello = try Hello(from: &reader) } catch {
-            return refuseConnection(link, FlotillaError(.refused, error.description), sendsError: true)
-        }
-        if let refusal = refusalOfSpeaker(of: link, saying: hello.role) {
-            return refuseConnection(link, refusal, sendsError: true)
-        }
-        link.features = hello.features
-        switch hello.role {
-        case .client where dialled == nil:
-            if let limit = shutOutUntil, now < limit {
-                return refuseConnection(link, refusal(ofCandidate: identity), sendsError: true)
-            }
-            link.role = clientRole(of: link)
-            welcome(link, .server(identity), correlation: header.correlation)
-        case .peer(let node, .log, let start):
-            let hasRoster = hello.features & Hello.fleetFeature != 0
-            if let refusal = refusal(of: node, start) ?? (hasRoster ? nil : refusal(ofForgotten: node)) {
-                return refuseConnection(link, refusal, sendsError: true)
-            }
-            if dialled == nil { welcome(link, .peer(identity, .log, self.start), correlation: header.correlation) }
-            guard !hasRoster else { return introduce(on: link, to: node, start, dialled: dialled) }
-            finishHandshake(with: node, start, willingness: nil, on: link, dialled: dialled)
-        case .peer(_, .bulk, _), .client, .server:
-            refuseConnection(link, FlotillaError(.unsupported, "connection role not supported"), sendsError: true)
-        }
-    }
-
-    private func welcome(_ link: Link, _ role: Hello.Role, correlation: UInt64) {
-        let hello = Hello(role: role, features: Hello.nodeFeatures)
-        link.write { $0.writeFrame(.welcome, correlation: correlation) { hello.encode(into: &$0) } }
-        markDirty(link)
-    }
-
-    /// Closes connections that have sent no hello within `KernelConfiguration.helloPatience`.
-    func checkHellos() {
-        for link in links.all where link.isUnidentified && link.opened + configuration.helloPatience <= now {
-            refuseConnection(link, FlotillaError(.refused, "no hello in time"), sendsError: true)
         }
     }
 

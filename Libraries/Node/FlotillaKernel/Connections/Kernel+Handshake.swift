@@ -1,69 +1,80 @@
+import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
+import NIOCore
 
-/// Which nodes there are, and which of them is at the other end of a connection. A node that runs on an old copy of its
-/// data directory is kept out.
+/// The handshake, in which both sides of a new connection identify themselves and negotiate features.
+///
+/// 1. The side that connects sends a hello, and the other side answers with a welcome. Each frame lists the features
+///    of its sender. The receiver stores the list in `Link.features`, and uses only the listed features.
+/// 2. Nodes that keep a roster exchange their rosters (`Kernel+Introduction.swift`).
+/// 3. Between nodes, `finishHandshake` puts the connection into use.
 extension Kernel {
-    // MARK: Known nodes
-
-    /// The node with a name; added with the address if none is known.
-    @discardableResult
-    func findOrAddPeer(named name: NodeName, at address: NodeAddress) -> Peer {
-        if let peer = peers.first(where: { $0.name == name }) { return peer }
-        let peer = Peer(name: name, address: address, configuration: configuration, now: now)
-        peers.append(peer)
-        return peer
-    }
-
-    /// Of several nodes that have had a name, one after the other: the connected node, or the last node that was heard
-    /// since this node's start. `nil` if none was.
-    func lastHeard(of namesakes: [Peer]) -> Peer? {
-        namesakes.first { $0.link != nil } ?? namesakes.last { $0.counters.framesReceived > 0 }
-    }
-
-    /// Adds a node that was known before the restart.
-    func restorePeer(_ known: KnownPeer) {
-        let peer =
-            peersByID[known.nodeID]
-            ?? Peer(
-                name: known.name, address: known.address, configuration: configuration, now: now)
-        if peersByID[known.nodeID] == nil { peers.append(peer) }
-        peer.id = known.nodeID
-        peer.address = known.address
-        // Earlier versions have recorded incarnations that no node can reach. The node's real count must not seem too
-        // low for ever.
-        if known.incarnation.rawValue <= Limits.position { peer.incarnation = known.incarnation }
-        if known.start > 0 { peer.start = Hello.Start(number: known.start) }
-        peersByID[known.nodeID] = peer
-    }
-
-    /// The node that hosts a member; added with the member's address if it is not known. `nil` for this node and for
-    /// forgotten ones.
-    func peer(hosting member: Member) -> Peer? {
-        // The first configuration of a cluster may name nodes that were forgotten since.
-        if let peer = peersByID[member.nodeID] { return peer }
-        if member.nodeID == identity.id || mark(of: member.nodeID) == .forgotten { return nil }
-        noteNode(of: member)
-        return findOrAddPeer(member.nodeID, named: member.id.node, at: member.address)
-    }
-
-    /// The node with an identity: a known one, or one that was known by name only, or a new one.
-    func findOrAddPeer(_ id: NodeID, named name: NodeName, at address: NodeAddress) -> Peer {
-        if let peer = peersByID[id] { return peer }
-        let peer: Peer
-        if let named = peers.first(where: { $0.name == name && $0.id == nil }) {
-            peer = named
-            if peer.address != address { (peer.seedAddress, peer.address) = (peer.address, address) }
-        } else {
-            peer = Peer(name: name, address: address, configuration: configuration, now: now)
-            peers.append(peer)
-        }
-        peer.id = id
-        peersByID[id] = peer
-        return peer
-    }
-
     // MARK: Hello
+
+    /// Receives the first frame of a connection: the hello of the process that has connected, or the answer to this
+    /// node's own.
+    func receiveHello(
+        _ header: FrameHeader, _ body: ByteBuffer, on link: Link, dialled: Peer?
+    ) throws(WireError) {
+        var reader = WireReader(body)
+        if dialled != nil || link.greeting != nil, header.type == FrameType.error.rawValue {
+            let error = try FlotillaError(from: &reader)
+            return refuseConnection(
+                link, FlotillaError(.refused, "refused by the other side: \(error)"), sendsError: false)
+        }
+        guard !isForgotten else { return refuseConnection(link, refusalWhenForgotten, sendsError: true) }
+        if let greeting = link.greeting {
+            return try receiveIntroduction(header, body, greeting, on: link, dialled: dialled)
+        }
+        guard header.type == (dialled == nil ? FrameType.hello : FrameType.welcome).rawValue else {
+            throw WireError(.malformed, "frame of type \(header.type) before hello")
+        }
+        let hello: Hello
+        do { hello = try Hello(from: &reader) } catch {
+            return refuseConnection(link, FlotillaError(.refused, error.description), sendsError: true)
+        }
+        if let refusal = refusalOfSpeaker(of: link, saying: hello.role) {
+            return refuseConnection(link, refusal, sendsError: true)
+        }
+        link.features = hello.features
+        switch hello.role {
+        case .client where dialled == nil:
+            if let limit = shutOutUntil, now < limit {
+                return refuseConnection(link, refusal(ofCandidate: identity), sendsError: true)
+            }
+            link.role = clientRole(of: link)
+            sendHello(.welcome, as: .server(identity), correlation: header.correlation, on: link)
+        case .peer(let node, .log, let start):
+            let hasRoster = hello.features & Hello.fleetFeature != 0
+            if let refusal = refusal(of: node, start) ?? (hasRoster ? nil : refusal(ofForgotten: node)) {
+                return refuseConnection(link, refusal, sendsError: true)
+            }
+            if dialled == nil {
+                sendHello(.welcome, as: .peer(identity, .log, self.start), correlation: header.correlation, on: link)
+            }
+            guard !hasRoster else { return introduce(on: link, to: node, start, dialled: dialled) }
+            finishHandshake(with: node, start, willingness: nil, on: link, dialled: dialled)
+        case .peer(_, .bulk, _), .client, .server:
+            refuseConnection(link, FlotillaError(.unsupported, "connection role not supported"), sendsError: true)
+        }
+    }
+
+    /// Announces the identity and the features of this node in a frame of type `hello` or `welcome`.
+    func sendHello(_ type: FrameType, as role: Hello.Role, correlation: UInt64, on link: Link) {
+        let hello = Hello(role: role, features: Hello.nodeFeatures)
+        link.write { $0.writeFrame(type, correlation: correlation) { hello.encode(into: &$0) } }
+        markDirty(link)
+    }
+
+    /// Closes connections that have sent no hello within `KernelConfiguration.helloPatience`.
+    func checkHellos() {
+        for link in links.all where link.isUnidentified && link.opened + configuration.helloPatience <= now {
+            refuseConnection(link, FlotillaError(.refused, "no hello in time"), sendsError: true)
+        }
+    }
+
+    // MARK: Accepting a node
 
     /// Why a node that has sent a hello may not connect; `nil` if it may.
     func refusal(of node: Hello.Node, _ start: Hello.Start) -> FlotillaError? {
