@@ -147,7 +147,7 @@ final class NodeGroup {
         var bytes = ByteBuffer()
         link.drain { bytes.writeImmutableBuffer($0) }
         switch wire.to {
-        case .client: client.take(&bytes)
+        case .client: client.receive(&bytes)
         case .node(let target, let far): must { try target.kernel.receive(&bytes, on: far) }
         }
         // Of two nodes that have dialled each other, one closes its connection.
@@ -183,7 +183,7 @@ final class ResultCounter {
     private(set) var results = 0
     var response: ClientResponse?
 
-    func take(_ bytes: inout ByteBuffer) {
+    func receive(_ bytes: inout ByteBuffer) {
         while let length: UInt32 = bytes.readInteger(endianness: .little),
             let frame = bytes.readSlice(length: Int(length))
         {

@@ -78,14 +78,14 @@ def snapshots(fleet):
     fleet.bench("--cluster", "bench", "--in-flight", 5000, "--connections", 4, "--keys", 1_000_000, "--seconds", 3)
     notes, is_over = {"snapshots": 0}, threading.Event()
 
-    def take(name):
+    def take_snapshots(name):
         while not is_over.is_set():
             began = time.monotonic()
             fleet.run("snapshot", "bench", "--node", name)
             notes["snapshots"] += 1
             is_over.wait(began + 3 - time.monotonic())
 
-    threads = [threading.Thread(target=take, args=(name,)) for name in fleet.addresses]
+    threads = [threading.Thread(target=take_snapshots, args=(name,)) for name in fleet.addresses]
     for thread in threads:
         thread.start()
     try:

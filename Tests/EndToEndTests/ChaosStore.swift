@@ -60,7 +60,7 @@ final class ChaosStore: Sendable {
             return book.number
         }
         if number % 8 == 0 { return await keep(number, tally) }
-        if number % 8 == 4, let oldest = takeOldest() { return await delete(oldest, tally) }
+        if number % 8 == 4, let oldest = popOldest() { return await delete(oldest, tally) }
         switch await tally.command(
             name, { try await self.process(.put(Self.overwritten, self.value(number), ifIndex: nil)) })
         {
@@ -93,8 +93,8 @@ final class ChaosStore: Sendable {
         }
     }
 
-    /// A kept key that is to be deleted; from now on it may be there or not.
-    private func takeOldest() -> Int? {
+    /// Removes the oldest surplus key from the expected keys, and returns that key for deletion.
+    private func popOldest() -> Int? {
         book.withLock { $0.kept.count > Self.keptKeys ? $0.kept.removeFirst() : nil }
     }
 

@@ -152,12 +152,12 @@ struct LeastRightsTests {
             try certificates.put(rights.joined(separator: "\n"), "access")
             let access = ["--access-file", certificates.directory("access")]
             try await LocalCluster.with(count, flags: access, ownFlags: certificates.flags) { fleet in
-                for step in steps.split(separator: "\n") { try await take(step, fleet, certificates) }
+                for step in steps.split(separator: "\n") { try await performStep(step, fleet, certificates) }
             }
         }
     }
 
-    private func take(_ step: Substring, _ fleet: LocalCluster, _ certificates: CertificateFolder) async throws {
+    private func performStep(_ step: Substring, _ fleet: LocalCluster, _ certificates: CertificateFolder) async throws {
         if step.hasPrefix("kill ") { return try await fleet[String(step.dropFirst(5))].killed() }
         let client = try #require(command(of: step).flatMap { clients[$0] }, "\(step)")
         let parts = step.components(separatedBy: " => ")

@@ -106,7 +106,7 @@ import Testing
 
     @Test func `reads that hang at one node hold up none at another`() async throws {
         nodes[1].follow(try member(at: 20))
-        try await limiters[nodes[0].name].take {
+        try await limiters[nodes[0].name].withPermit {
             try await following(view(through: 20, without: nodes[0])) { _ in
                 try await until { try newest() == "20 from kv@n2" }
             }

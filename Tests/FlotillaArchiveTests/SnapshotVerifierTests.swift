@@ -11,20 +11,20 @@ import Testing
     @Test func `a snapshot is whole with its file and exactly the entries that it names`() throws {
         let (file, entries) = try Shelf.stream(try Shelf.metadata(10))
         var whole = check(file.readableBytes)
-        try whole.take(file: file)
+        try whole.verify(file: file)
         #expect(whole.isFileWhole && whole.wantsEntries && whole.liveCount == 2)
-        try whole.take(entries: entries)
+        try whole.verify(entries: entries)
         #expect(try whole.finish() == Shelf.metadata(10) && !whole.wantsEntries)
         for wrong in [[2], [2, 6], [2, 5, 6], [5, 2]] as [[LogIndex]] {
             var other = check(file.readableBytes)
-            try other.take(file: file)
+            try other.verify(file: file)
             #expect(throws: ArchiveError.self) {
-                try other.take(entries: Shelf.entries(wrong.map { ($0, .command, ByteBuffer()) }))
+                try other.verify(entries: Shelf.entries(wrong.map { ($0, .command, ByteBuffer()) }))
                 return try other.finish()
             }
         }
         var early = check(file.readableBytes)
-        #expect(throws: ArchiveError.self) { try early.take(entries: entries) }
+        #expect(throws: ArchiveError.self) { try early.verify(entries: entries) }
         #expect(throws: ArchiveError.self) { try early.finish() }
     }
 
@@ -34,9 +34,9 @@ import Testing
             var whole = check(file.readableBytes)
             var rest = file
             while let part = rest.readSlice(length: min(parts, rest.readableBytes)), part.readableBytes > 0 {
-                try whole.take(file: part)
+                try whole.verify(file: part)
             }
-            try whole.take(entries: entries)
+            try whole.verify(entries: entries)
             _ = try whole.finish()
             return whole.state
         }

@@ -27,7 +27,7 @@ import Testing
         let losses = Counted(1)
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
-            return [{ $0.isWait && losses.takeOne() ? [.close] : leads($0) }]
+            return [{ $0.isWait && losses.countDown() ? [.close] : leads($0) }]
         } _: { bench in
             try await bench.adder.waitUntilApplied(AppliedEntry(index: 7, term: 1), timeout: .seconds(30))
             #expect(bench.nodes[0].received.count(where: \.isWait) == 2)

@@ -54,7 +54,7 @@ import Testing
                 { received in
                     // The first new connection is only a test.
                     if case .hello = received {
-                        if isStuck.value, !hellos.takeOne() { isStuck.change { $0 = false } }
+                        if isStuck.value, !hellos.countDown() { isStuck.change { $0 = false } }
                         return []
                     }
                     return isStuck.value ? Self.silence : leads(received)

@@ -18,7 +18,7 @@ import Testing
                 { received in
                     switch received {
                     // The leader's node says once where the cluster is, and answers no local queries.
-                    case .request(.locate): answers.takeOne() ? leads(received) : []
+                    case .request(.locate): answers.countDown() ? leads(received) : []
                     case .queries(_, .local, _): []
                     default: leads(received)
                     }

@@ -13,7 +13,7 @@ import Testing
             [
                 { received in
                     guard case .request(.fleet(.markNode)) = received else { return [] }
-                    return [.respond(.error(FlotillaError(busy.takeOne() ? .busy : .refused, "not now")))]
+                    return [.respond(.error(FlotillaError(busy.countDown() ? .busy : .refused, "not now")))]
                 }
             ]
         } _: { bench in

@@ -11,7 +11,7 @@ import Testing
         let cluster = try TestCluster(on: [node])
         let (leads, losses) = (cluster.leads(Adder()), Counted(1))
         node.follow { received in
-            if case .request(.overview) = received, losses.takeOne() { [.close] } else { leads(received) }
+            if case .request(.overview) = received, losses.countDown() { [.close] } else { leads(received) }
         }
         var configuration = ClientConfiguration()
         configuration.connectionsPerNode = 2

@@ -14,7 +14,7 @@ import Testing
         let leads = cluster.leads(Adder())
         let losses = Counted(1)
         node.follow { received in
-            if case .request(.listNodes) = received, losses.takeOne() { [.close] } else { leads(received) }
+            if case .request(.listNodes) = received, losses.countDown() { [.close] } else { leads(received) }
         }
         return (node, cluster)
     }

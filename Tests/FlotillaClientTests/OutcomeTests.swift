@@ -78,7 +78,7 @@ struct OutcomeTests {
             return [
                 { received in
                     guard !received.commands.isEmpty,
-                        refusals.takeOne()
+                        refusals.countDown()
                     else {
                         return leads(received)
                     }
@@ -146,7 +146,7 @@ struct OutcomeTests {
             return [
                 { received in
                     if case .queries = received,
-                        drops.takeOne()
+                        drops.countDown()
                     {
                         return [.close]
                     }

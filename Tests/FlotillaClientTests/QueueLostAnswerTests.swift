@@ -115,7 +115,7 @@ import Testing
     @Test func `a worker gets a second message once the queue knows that it counts`() async throws {
         let (first, losses) = (Counted(1), Counted(1))
         try await Bench.with(Self.isSoonGivenUp) { cluster in
-            [queue(of: cluster) { $0 == Self.subscribe && !first.takeOne() && losses.takeOne() }]
+            [queue(of: cluster) { $0 == Self.subscribe && !first.countDown() && losses.countDown() }]
         } _: { bench in
             let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
             let worker = try await jobs.consume(prefetch: 10)
@@ -133,7 +133,7 @@ import Testing
     @Test func `what a worker gives back goes to another even if the answer was lost`() async throws {
         let losses = Counted(1)
         try await Bench.with(Self.isSoonGivenUp) { cluster in
-            [queue(of: cluster) { $0 == Self.giveBack && losses.takeOne() }]
+            [queue(of: cluster) { $0 == Self.giveBack && losses.countDown() }]
         } _: { bench in
             let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)
             let first = try await jobs.consume(prefetch: 10)
@@ -159,7 +159,7 @@ import Testing
                     guard let item = received.commands.first, item.kind == Self.giveBackLater else {
                         return leads(received)
                     }
-                    if refusals.takeOne() { return [cluster.rejections([item], refusal, from: cluster.nodes[0])] }
+                    if refusals.countDown() { return [cluster.rejections([item], refusal, from: cluster.nodes[0])] }
                     var reply = ByteBuffer()
                     Queue.Reply.done(count: 1).encode(into: &reply)
                     return [cluster.results([(item.correlation, 9, reply)], from: cluster.nodes[0])]
@@ -177,7 +177,7 @@ import Testing
     @Test func `a message that is given back twice after a lost answer goes to one worker`() async throws {
         let losses = Counted(1)
         try await Bench.with(Self.isSoonGivenUp) { cluster in
-            [queue(of: cluster) { $0 == Self.giveBack && losses.takeOne() }]
+            [queue(of: cluster) { $0 == Self.giveBack && losses.countDown() }]
         } _: { bench in
             let node = bench.nodes[0]
             let jobs = bench.client.cluster(bench.cluster.name, of: Queue.self)

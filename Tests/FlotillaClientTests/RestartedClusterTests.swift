@@ -25,7 +25,7 @@ import Testing
                             // The answers to commands are late or lost.
                             return received.commands.isEmpty ? old(received) : []
                         }
-                        if case .queries(_, _, let items) = received, refusals.takeOne() {
+                        if case .queries(_, _, let items) = received, refusals.countDown() {
                             return [refusal.rejections(items, .unknownServer, from: refusal.nodes[0])]
                         }
                         return new(received)
@@ -62,7 +62,7 @@ import Testing
                         default: return old(received)
                         }
                     }
-                    if case .queries(_, _, let items) = received, refusals.takeOne() {
+                    if case .queries(_, _, let items) = received, refusals.countDown() {
                         return [refusal.rejections(items, .unknownServer, from: refusal.nodes[0])]
                     }
                     return new(received)

@@ -42,7 +42,7 @@ struct SessionLifeTests {
             return [
                 { received in
                     if received.commands.isEmpty { return leads(received) }
-                    if drops.takeOne() {
+                    if drops.countDown() {
                         _ = leads(received)
                         return [.close]
                     }
@@ -97,7 +97,7 @@ struct SessionLifeTests {
                         return [.hold(.sessionOpened(SessionOpened(id: 77, leaseMilliseconds: 60_000)))]
                     }
                     if case .queries(_, _, let items) = received,
-                        refusals.takeOne()
+                        refusals.countDown()
                     {
                         return [other.rejections(items, .unknownServer, from: other.nodes[0])]
                     }
@@ -170,7 +170,7 @@ struct SessionLifeTests {
                     switch received {
                     case .request(.keepSessions(_, [1])) where isOver.value:
                         return [.respond(.error(FlotillaError(.sessionExpired, "it has ended")))]
-                    case .request(.openSession) where isOver.value && refusals.takeOne():
+                    case .request(.openSession) where isOver.value && refusals.countDown():
                         return [.respond(.error(FlotillaError(.halted, "the machine has failed")))]
                     default: return leads(received)
                     }

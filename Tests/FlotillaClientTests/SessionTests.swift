@@ -15,13 +15,13 @@ struct SessionTests {
 
     @Test func `the lowest open serial follows the oldest command that is open`() {
         var session = ClientSession(id: 7)
-        #expect((1...3).map { _ in session.take().serial } == [1, 2, 3])
+        #expect((1...3).map { _ in session.allocateSerial().serial } == [1, 2, 3])
         #expect(session.room == 8_189)
         session.close(2)
         #expect(session.lowestOpen == 1)
         session.close(1)
         #expect(session.lowestOpen == 3)
-        #expect(session.take() == CommandPrefix.Session(id: 7, serial: 4, lowestOpenSerial: 3))
+        #expect(session.allocateSerial() == CommandPrefix.Session(id: 7, serial: 4, lowestOpenSerial: 3))
         session.close(4)
         session.close(3)
         #expect(session.lowestOpen == 5 && session.room == 8_192)
@@ -34,7 +34,7 @@ struct SessionTests {
         var isRight = true
         for step in 0..<50_000 {
             if session.room > 0, Bool.random(using: &draws) || open.isEmpty {
-                let place = session.take()
+                let place = session.allocateSerial()
                 open.insert(place.serial)
                 isRight = isRight && place.isInOrder
             } else if let serial = open.randomElement(using: &draws) {
@@ -156,7 +156,7 @@ struct SessionTests {
                 { received in
                     let reactions = leads(received)
                     guard !received.commands.isEmpty,
-                        refusals.takeOne()
+                        refusals.countDown()
                     else {
                         return reactions
                     }
@@ -177,7 +177,7 @@ struct SessionTests {
             return [
                 { received in
                     if received.commands.isEmpty { return leads(received) }
-                    if drops.takeOne() {
+                    if drops.countDown() {
                         return [.close]
                     }
                     return [cluster.rejections(received.commands, .halted, from: cluster.nodes[0])]

@@ -18,8 +18,8 @@ import Testing
             return UInt64(number)
         }
         #expect(accepted == sizes.count)
-        var submitted = try #require(queue.take().frames.first)
-        let buffer = submitted.takeBuffer()
+        var submitted = try #require(queue.drain().frames.first)
+        let buffer = submitted.removeBuffer()
         let frame = OutFrame(kind: submitted.kind, buffer: buffer, from: queue)
         table.add(submitted, as: frame)
         return frame
@@ -95,7 +95,7 @@ import Testing
         #expect(second.map(\.body) == [first.body])
         #expect(table.answer(first.correlation, over: 6) == nil)
         #expect(table.answer(second[0].correlation, over: 6)?.correlation == 1)
-        #expect(session?.take().serial == 3)
+        #expect(session?.allocateSerial().serial == 3)
     }
 
     @Test("The memory of a finished frame is not used again while something refers to it")

@@ -34,7 +34,7 @@ import Testing
             Issue.record("the one that waits is refused")
             return
         }
-        let frames = queue.take().frames
+        let frames = queue.drain().frames
         #expect(
             frames.flatMap { $0.items.map(\.correlation) }
                 == [200_000, longest, 10, longest, longest, 10, 9].map(UInt64.init))
@@ -56,7 +56,7 @@ import Testing
             buffer.writeRepeatingByte(0, count: OperationKind.leaderQuery.itemByteCount)
             return UInt64(number)
         }
-        let counts = queue.take().frames.map(\.items.count)
+        let counts = queue.drain().frames.map(\.items.count)
         #expect(accepted == 20_000 && counts == [8_192, 8_192, 3_616])
     }
 
@@ -70,7 +70,7 @@ import Testing
             return UInt64(number)
         }
         #expect(accepted == 3 && refusal == nil)
-        let frames = queue.take().frames
+        let frames = queue.drain().frames
         #expect(frames.flatMap { $0.items.map(\.correlation) } == [0, 1, 2])
         #expect(frames.allSatisfy { $0.buffer.readableBytes <= Limits.frameBytes })
     }
@@ -91,7 +91,7 @@ import Testing
                 }
             }
         }
-        let frames = queue.take().frames
+        let frames = queue.drain().frames
         #expect(frames.count == 102)
         for own in Dictionary(grouping: frames, by: { [$0.route, $0.kind.rawValue] }).values {
             #expect(own.flatMap { $0.items.map(\.correlation) } == [0, 1, 2])
@@ -101,7 +101,7 @@ import Testing
     @Test func `a route that has all the room does not block another`() throws {
         let routes = try ["busy", "quiet"].map { queue.route(RouteKey(cluster: try ClusterName($0), lane: 0)) }
         for _ in 0..<1_000 { _ = submit(10) }
-        _ = queue.take()
+        _ = queue.drain()
         for route in routes {
             _ = queue.submitOrWait(
                 SubmissionQueue.Waiter(
@@ -109,6 +109,6 @@ import Testing
                     correlation: 9, deadline: .distantFuture))
         }
         queue.admitWaitersOfSmallRoutes(open: Array(repeating: (routes[0], 50), count: 1_000))
-        #expect(queue.take().frames.map(\.route) == [routes[1]])
+        #expect(queue.drain().frames.map(\.route) == [routes[1]])
     }
 }

@@ -62,8 +62,8 @@ final class Counted<Value: Sendable>: Sendable {
 }
 
 extension Counted<Int> {
-    /// Counts down by one. Returns `false` if the count was zero already.
-    func takeOne() -> Bool {
+    /// Decrements the count, and returns whether the count was positive.
+    func countDown() -> Bool {
         change { count in
             count -= 1
             return count >= 0

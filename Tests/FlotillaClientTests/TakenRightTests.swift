@@ -98,7 +98,7 @@ import Testing
             return [
                 { received in
                     guard case .request(.startCluster) = received else { return leads(received) }
-                    return lost.takeOne() ? [.close] : [.respond(.error(Self.refusal))]
+                    return lost.countDown() ? [.close] : [.respond(.error(Self.refusal))]
                 }
             ]
         } _: { bench in

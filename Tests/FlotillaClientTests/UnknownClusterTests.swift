@@ -25,7 +25,7 @@ import Testing
             let cluster = try TestCluster(on: [second])
             let (leads, losses) = (cluster.leads(Adder()), Counted(1))
             second.follow { received in
-                if case .request(.locate) = received, losses.takeOne() { [.close] } else { leads(received) }
+                if case .request(.locate) = received, losses.countDown() { [.close] } else { leads(received) }
             }
             first.follow(Self.stranger(knowing: [first, second]))
             let client = try await FlotillaClient.connect(to: [first.address])

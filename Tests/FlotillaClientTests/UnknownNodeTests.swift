@@ -14,7 +14,7 @@ import Testing
         var result: (failure: FlotillaError?, requests: Int) = (nil, 0)
         try await Bench.with { cluster in
             let leads = cluster.leads(Adder())
-            return [{ $0.isChange && left.takeOne() ? [.respond(.error(Self.refusal))] : leads($0) }]
+            return [{ $0.isChange && left.countDown() ? [.respond(.error(Self.refusal))] : leads($0) }]
         } _: { bench in
             let node = try NodeName("n9")
             do { try await bench.adder.addMember(on: node, timeout: timeout) } catch let error as FlotillaError {

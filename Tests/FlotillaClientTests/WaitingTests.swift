@@ -30,27 +30,27 @@ import Testing
     @Test func `a turn passes on when its work ends or takes too long`() async throws {
         let semaphore = AsyncSemaphore(1, longest: .seconds(1))
         let start = ContinuousClock.now
-        let second = try await semaphore.take {
-            let cancelled = Task { try await semaphore.take { try Task.checkCancellation() } }
+        let second = try await semaphore.withPermit {
+            let cancelled = Task { try await semaphore.withPermit { try Task.checkCancellation() } }
             cancelled.cancel()
             _ = await cancelled.result
-            return try await semaphore.take { ContinuousClock.now }
+            return try await semaphore.withPermit { ContinuousClock.now }
         }
         #expect(second - start >= .seconds(1))
-        #expect(try await semaphore.take(within: .zero) { 1 } == 1)
+        #expect(try await semaphore.withPermit(within: .zero) { 1 } == 1)
     }
 
     @Test func `a wait for a turn has an end`() async {
         let semaphore = AsyncSemaphore(0)
-        await #expect(throws: FlotillaError.self) { try await semaphore.take(within: .zero) {} }
+        await #expect(throws: FlotillaError.self) { try await semaphore.withPermit(within: .zero) {} }
     }
 
     @Test func `a key has its own limit, however many others come and go`() async throws {
         let semaphores = KeyedSemaphores<Int>(2)
-        try await semaphores[0].take {
-            try await semaphores[0].take {
-                for key in 1...100 { try await semaphores[key].take(within: .zero) {} }
-                await #expect(throws: FlotillaError.self) { try await semaphores[0].take(within: .zero) {} }
+        try await semaphores[0].withPermit {
+            try await semaphores[0].withPermit {
+                for key in 1...100 { try await semaphores[key].withPermit(within: .zero) {} }
+                await #expect(throws: FlotillaError.self) { try await semaphores[0].withPermit(within: .zero) {} }
             }
         }
     }

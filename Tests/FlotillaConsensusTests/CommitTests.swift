@@ -53,7 +53,7 @@ import Testing
         fleet.elect(1)
         fleet.propose(at: 1)
         fleet.deliverRound()
-        let replies = fleet.take(\.message.isAppendReply)
+        let replies = fleet.removeMessages(\.message.isAppendReply)
         let before = fleet.sent.count
         for envelope in replies { fleet.step(1, .message(envelope.message, from: Fleet.uid(envelope.from))) }
         fleet.propose(at: 1)

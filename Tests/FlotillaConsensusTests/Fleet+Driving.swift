@@ -53,10 +53,10 @@ extension Fleet {
     /// Loses the messages in flight that `isLost` picks; all of them by default.
     func lose(_ isLost: (Envelope) -> Bool = { _ in true }) { network.removeAll(where: isLost) }
 
-    /// Removes the messages in flight that `isTaken` picks, so that the test can deliver them later or never.
-    func take(_ isTaken: (Envelope) -> Bool) -> [Envelope] {
-        let taken = network.filter(isTaken)
-        network.removeAll(where: isTaken)
+    /// Removes and returns the matching messages in flight, so that a test can delay or drop those messages.
+    func removeMessages(_ matches: (Envelope) -> Bool) -> [Envelope] {
+        let taken = network.filter(matches)
+        network.removeAll(where: matches)
         return taken
     }
 

@@ -140,7 +140,7 @@ import Testing
         fleet.elect(1)
         fleet.propose(at: 1)
         fleet.deliverRound()
-        let late = fleet.take(\.message.isAppendReply)
+        let late = fleet.removeMessages(\.message.isAppendReply)
         fleet.isolate(1)
         for envelope in late { fleet.step(1, .message(envelope.message, from: Fleet.uid(envelope.from))) }
         #expect(fleet[1].commitIndex == 2, "what they say is true all the same")

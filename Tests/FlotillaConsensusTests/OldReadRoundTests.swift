@@ -15,14 +15,14 @@ import Testing
         // Term 1: server 1 leads and asks both others to confirm a read. Server 3 does; the message to 2 is delayed.
         fleet.step(1, .read(token: 1))
         fleet.flush(1)
-        var slow = fleet.take { $0.from == 1 && $0.to == 2 }
+        var slow = fleet.removeMessages { $0.from == 1 && $0.to == 2 }
         guard slow.count == 1, case .readRound(let old) = slow[0].message else {
             Issue.record("no read round: \(slow)")
             return
         }
         func talk() {
             while !fleet.network.isEmpty {
-                slow += fleet.take { $0.from == 1 && $0.to == 2 }
+                slow += fleet.removeMessages { $0.from == 1 && $0.to == 2 }
                 fleet.deliverRound()
             }
         }
@@ -40,13 +40,13 @@ import Testing
         fleet.step(2, .peerState(Fleet.uid(3), term: 3, leader: Fleet.uid(1)))
         var back = [Envelope]()
         fleet.fire(2)
-        back += fleet.take { $0.from == 2 && $0.to == 1 }
+        back += fleet.removeMessages { $0.from == 2 && $0.to == 1 }
         talk()
         #expect(fleet[2].term == 3 && fleet[2].role == .follower)
 
         // Now the round of term 1 arrives at 2, which answers it. The reply is delayed.
         fleet.deliver(slow.removeFirst())
-        var answers = fleet.take { $0.from == 2 && $0.to == 1 }
+        var answers = fleet.removeMessages { $0.from == 2 && $0.to == 1 }
         #expect(answers.last?.message == .readRoundReply(ReadRound(term: 3, round: 0)))
         if isOldVersion { answers[answers.count - 1].message = .readRoundReply(ReadRound(term: 3, round: old.round)) }
         back += answers
@@ -57,8 +57,8 @@ import Testing
         fleet.step(2, .peerDown(Fleet.uid(1)))
         func talkWithout1() {
             while !fleet.network.isEmpty {
-                slow += fleet.take { $0.from == 1 && $0.to == 2 }
-                back += fleet.take { $0.from == 2 && $0.to == 1 }
+                slow += fleet.removeMessages { $0.from == 1 && $0.to == 2 }
+                back += fleet.removeMessages { $0.from == 2 && $0.to == 1 }
                 fleet.deliverRound()
             }
         }

@@ -37,7 +37,7 @@ import Testing
         fleet.flush(1)
         #expect(fleet.network.filter { $0.message.isReadRound }.count == 2, "one round to two voters")
         fleet.deliverRound()
-        let answers = fleet.take { $0.message.isReadRoundReply }
+        let answers = fleet.removeMessages { $0.message.isReadRoundReply }
         fleet.deliver(answers[0])
         #expect(fleet.notes[1] == [.readReady(token: 1, index: 1), .readReady(token: 2, index: 1)])
         fleet.deliver(answers[1])
@@ -87,7 +87,7 @@ import Testing
         fleet.step(1, .read(token: 1))
         fleet.flush(1)
         fleet.deliverRound()
-        let old = fleet.take { $0.message.isReadRoundReply }
+        let old = fleet.removeMessages { $0.message.isReadRoundReply }
         #expect(old.count == 4)
         fleet.crash(1)
         fleet.elect(2)
@@ -192,14 +192,14 @@ import Testing
     @Test func `a request from before a crash does not answer a query from after it`() {
         let fleet = elected()
         fleet.step(2, .read(token: 1))
-        let old = fleet.take { if case .readIndexRequest = $0.message { true } else { false } }
+        let old = fleet.removeMessages { if case .readIndexRequest = $0.message { true } else { false } }
         fleet.crash(2)
         fleet.restart(2)
         fleet.settle()
         for envelope in old { fleet.deliver(envelope) }
         fleet.deliverRound()
         fleet.deliverRound()
-        let reply = fleet.take { if case .readIndexReply = $0.message { true } else { false } }
+        let reply = fleet.removeMessages { if case .readIndexReply = $0.message { true } else { false } }
         #expect(reply.count == 1)
         fleet.propose(5, at: 1)
         fleet.settle()

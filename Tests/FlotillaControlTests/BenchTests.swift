@@ -162,9 +162,9 @@ struct BenchTests {
         #expect(pace.due(by: start) == 1)
         #expect(pace.due(by: start + .milliseconds(45)) == 5)
         #expect(pace.next(after: start + .milliseconds(45)) == start + .milliseconds(50), "five wait for room")
-        for place in 0..<5 { #expect(pace.take() == start + .milliseconds(Int64(place) * 10)) }
+        for place in 0..<5 { #expect(pace.advance() == start + .milliseconds(Int64(place) * 10)) }
         #expect(pace.due(by: start + .milliseconds(45)) == 0)
-        #expect(pace.take() == start + .milliseconds(50))
+        #expect(pace.advance() == start + .milliseconds(50))
     }
 
     @Test("What found no room is submitted first the next time, and what ends outside of the window is not counted")
@@ -173,13 +173,13 @@ struct BenchTests {
         let start = NIODeadline.uptimeNanoseconds(1_000_000_000)
         ledger.begin([0, 1, 2, 3], start..<start + .milliseconds(100))
         let early = start - .milliseconds(10)
-        let first = ledger.takeDue(early)
+        let first = ledger.removeDue(early)
         #expect(first == [0, 1, 2, 3])
-        #expect(ledger.takeDue(early) == [])
+        #expect(ledger.removeDue(early) == [])
         ledger.submitted(2, of: first, early)
         ledger.complete(1, early, nil)
         #expect(ledger.tally.completed == 0)
-        let second = ledger.takeDue(start)
+        let second = ledger.removeDue(start)
         #expect(second == [2, 3, 1])
         ledger.submitted(3, of: second, start)
         let end = start + .milliseconds(100)
@@ -191,7 +191,7 @@ struct BenchTests {
         #expect(!ledger.isOver(end))
         ledger.complete(1, end, nil)
         #expect(ledger.tally.completed == 2)
-        #expect(ledger.takeDue(end) == [])
+        #expect(ledger.removeDue(end) == [])
         #expect(ledger.isOver(end))
     }
 

@@ -67,7 +67,7 @@ struct HTTP2Tests {
     private func flush(_ streams: inout GRPCStreams) -> [StreamID: Encoded] {
         streams.writeWaiting()
         var (all, data) = (ByteBuffer(), [StreamID: Encoded]())
-        for part in streams.writer.take() { all.writeImmutableBuffer(part.bytes) }
+        for part in streams.writer.drain() { all.writeImmutableBuffer(part.bytes) }
         while let (start, _, id) = all.readMultipleIntegers(as: (UInt32, UInt8, UInt32).self),
             let payload = all.readBytes(length: Int(start >> 8))
         {

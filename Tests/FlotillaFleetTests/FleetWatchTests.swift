@@ -15,7 +15,7 @@ import Testing
         var (watch, report) = (fresh, NodeReport())
         report.silent = [nodes[2]]
         watch.cameUp(nodes[witness], at: at(0))
-        watch.take(report, from: nodes[witness], at: at(0))
+        watch.record(report, from: nodes[witness], at: at(0))
         watch.wentDown(nodes[2], at: at(0))
         #expect([59, 60].map { watch.deaths(at: at($0)).isDead(nodes[2], for: members) } == [false, isVoter])
         watch.wentDown(nodes[witness], at: at(60))
@@ -32,9 +32,9 @@ import Testing
         var (watch, report) = (fresh, NodeReport())
         watch.cameUp(nodes[0], at: at(0))
         report.isTroubled = true
-        watch.take(report, from: nodes[0], at: at(0))
+        watch.record(report, from: nodes[0], at: at(0))
         #expect(watch.health(of: nodes[0], at: at(70)) == .troubled)
-        watch.take(NodeReport(), from: nodes[0], at: at(70))
+        watch.record(NodeReport(), from: nodes[0], at: at(70))
         #expect([129, 130].map { watch.health(of: nodes[0], at: at($0)) } == [.up, .stable])
     }
 }

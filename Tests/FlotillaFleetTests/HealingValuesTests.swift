@@ -50,9 +50,9 @@ struct HealingValuesTests {
     @Test func `readiness takes neither a missing nor a late answer for one`() {
         var readiness = Readiness()
         let asked = [0, 1, 10].map { readiness.nodesToAsk(among: nodes, at: at($0)).count }
-        for node in nodes { readiness.take([], of: node == nodes[0] ? 1 : 2, from: node) }
+        for node in nodes { readiness.record([], of: node == nodes[0] ? 1 : 2, from: node) }
         let early = readiness.finishRound(of: nodes, at: at(11))
-        readiness.take([], of: 2, from: nodes[0])
+        readiness.record([], of: 2, from: nodes[0])
         let whole = readiness.finishRound(of: nodes, at: at(11))
         #expect(asked == [4, 0, 4] && early == nil && whole == [])
     }

@@ -15,7 +15,7 @@ struct PlannerTests {
         var removed: [String] = []
         while case .take(.remove(let member), _) = scene.decision {
             removed.append(scene.cluster.absent.contains(member.uid) ? "absent" : "\(member.id.node)")
-            scene.take(.remove(member))
+            scene.apply(.remove(member))
         }
         #expect(removed == ["absent", "n0"])
     }
@@ -30,7 +30,7 @@ struct PlannerTests {
             if round.isMultiple(of: 2) { scene.kill(0) }
             while case .take(let step, _) = scene.decision {
                 let before = scene
-                scene.take(step)
+                scene.apply(step)
                 try #require(scene.distance < before.distance)
                 if case .move = step { #expect(scene.crowding <= before.crowding) }
             }

@@ -15,7 +15,7 @@ struct Scene {
         for (number, zone) in zones.enumerated() {
             nodes[Self.id(number)] = Planner.Node(name: try NodeName("n\(number)"), zone: "\(zone)", health: .stable)
         }
-        for place in places { take(.add(try NodeName("n\(place)"))) }
+        for place in places { apply(.add(try NodeName("n\(place)"))) }
         cluster.configuration.intent = Intent(voters: wanted, isManaged: true)
     }
 
@@ -35,7 +35,7 @@ struct Scene {
         report.silent = watch.longSilent(among: dead, at: at(0))
         for (id, node) in nodes where node.health > .down {
             watch.cameUp(id, at: at(0))
-            watch.take(report, from: id, at: at(0))
+            watch.record(report, from: id, at: at(0))
         }
         return Planner(nodes, deaths: watch.deaths(at: at(0)))
     }
@@ -58,7 +58,7 @@ struct Scene {
         )
     }
 
-    mutating func take(_ step: Planner.Step) {
+    mutating func apply(_ step: Planner.Step) {
         switch step {
         case .add(let name):
             let id = nodes.first { $0.value.name == name }?.key ?? .none
@@ -67,7 +67,7 @@ struct Scene {
                     id: ServerID(cluster: cluster.name, node: name), uid: ServerUID(high: 1, low: id.low), nodeID: id,
                     address: NodeAddress(host: "h", port: 1)))
         case .remove(let member): cluster.configuration = cluster.configuration.removing(member.uid)
-        case .move(let member, let name): for part in [Planner.Step.add(name), .remove(member)] { take(part) }
+        case .move(let member, let name): for part in [Planner.Step.add(name), .remove(member)] { apply(part) }
         }
     }
 }

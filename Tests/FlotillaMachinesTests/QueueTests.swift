@@ -34,7 +34,7 @@ import Testing
                 session: session.map { SessionID($0) })
             var effects = Effects()
             let reply = queue.apply(command, at: context, effects: &effects)
-            take(effects)
+            recordEffects(effects)
             return reply
         }
 
@@ -52,7 +52,7 @@ import Testing
             var effects = Effects()
             let direct = bytes.withUnsafeReadableBytes { queue.applyEncoded($0, at: context, effects: &effects) }
             let reply = direct ?? queue.apply(command, at: context, effects: &effects)
-            take(effects)
+            recordEffects(effects)
             return reply
         }
 
@@ -61,7 +61,7 @@ import Testing
             var effects = Effects()
             let context = ApplyContext(index: index, term: 1, time: time, machineVersion: queue.version)
             queue.handle(event, at: context, effects: &effects)
-            take(effects)
+            recordEffects(effects)
         }
 
         /// Lets time pass. The timer fires if it is due then.
@@ -76,10 +76,10 @@ import Testing
         mutating func lead() {
             var effects = Effects()
             queue.entered(.leader, effects: &effects)
-            take(effects)
+            recordEffects(effects)
         }
 
-        private mutating func take(_ effects: Effects) {
+        private mutating func recordEffects(_ effects: Effects) {
             for effect in effects.list {
                 switch effect {
                 case .send(let message):

@@ -121,7 +121,7 @@ final class DiskLogLife: @unchecked Sendable {
         let log = WriteAheadLog(
             settings: settings, mode: mode, start: start, fileSystem: mount,
             handlers: WriteAheadLog.Handlers(
-                durable: { [weak self] notices, _ in self?.take(notices) },
+                durable: { [weak self] notices, _ in self?.handleNotices(notices) },
                 failure: { [weak self] in self?.failure = $0 },
                 prepare: { [weak self] file, delay in
                     self?.prepare(file, delay, preparer, salt: salt &+ file.sequence &* 0x9e37_79b9)
@@ -159,7 +159,7 @@ final class DiskLogLife: @unchecked Sendable {
         }
     }
 
-    private func take(_ notices: [DurableNotice]) {
+    private func handleNotices(_ notices: [DurableNotice]) {
         for notice in notices {
             switch notice {
             case .entries(_, _, let through, _): durableIndex = Int(through.rawValue)

@@ -70,8 +70,8 @@ import Testing
         }
     }
 
-    /// Takes a job, and fails because the queue is down.
-    private func take(_ jobs: ClusterClient<Queue>) async throws -> QueueConsumer {
+    /// Starts a consumer, receives one job, and returns the consumer.
+    private func receiveJob(_ jobs: ClusterClient<Queue>) async throws -> QueueConsumer {
         let worker = try await jobs.consume(prefetch: 10)
         var iterator = worker.makeAsyncIterator()
         #expect(try await iterator.next()?.count == 1)
@@ -83,7 +83,7 @@ import Testing
         let (seen, noted) = AsyncStream<String>.makeStream()
         try await withOutage { _, jobs in
             _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
-            let taken = try await take(jobs)
+            let taken = try await receiveJob(jobs)
             kept.worker.withLock { $0 = taken }
         } during: { jobs in
             // The worker's task has ended with an error, and nothing refers to the worker any more.

@@ -53,7 +53,7 @@ import Testing
     ) async throws {
         try await withQueue { _, jobs, _ in
             let busy = try await jobs.consume(prefetch: 10)
-            func takeAndLeave() async throws {
+            func receiveAndLeave() async throws {
                 let leaver = try await jobs.consume(prefetch: 10)
                 _ = try await jobs.process(.enqueue(ByteBuffer(string: "job")))
                 var iterator = leaver.makeAsyncIterator()
@@ -69,7 +69,7 @@ import Testing
                     try result.get()
                 }
             }
-            try await takeAndLeave()
+            try await receiveAndLeave()
             #expect(try await work(busy, jobs).map(\.count) == [2])
         }
     }

@@ -19,16 +19,16 @@ struct Holder: Service {
     }
 
     /// Calls `withLock` in three tasks until the client is shut down.
-    func takeLocks() async throws {
+    func acquireLocks() async throws {
         try await withThrowingDiscardingTaskGroup { group in
-            group.addTask { try await takeAgainAndAgain("kept", waiting: nil, for: nil) }
-            group.addTask { try await takeAgainAndAgain("brief", waiting: nil, for: .milliseconds(60)) }
+            group.addTask { try await acquireRepeatedly("kept", waiting: nil, for: nil) }
+            group.addTask { try await acquireRepeatedly("brief", waiting: nil, for: .milliseconds(60)) }
             // About every second call of this task gives up, sometimes in the moment of its grant.
-            group.addTask { try await takeAgainAndAgain("brief", waiting: .milliseconds(200), for: .milliseconds(20)) }
+            group.addTask { try await acquireRepeatedly("brief", waiting: .milliseconds(200), for: .milliseconds(20)) }
         }
     }
 
-    private func takeAgainAndAgain(_ lock: String, waiting patience: Duration?, for time: Duration?) async throws {
+    private func acquireRepeatedly(_ lock: String, waiting patience: Duration?, for time: Duration?) async throws {
         while true {
             do {
                 let token = try await locks.withLock(lock, waiting: patience) { token in

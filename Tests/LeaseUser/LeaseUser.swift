@@ -22,7 +22,7 @@ struct LeaseUser {
         case "holder":
             let holder = Holder(locks: try client.locks("locks"), events: events)
             // These calls are outside the group. So only the shutdown of the client ends them.
-            async let calls: Void = holder.takeLocks()
+            async let calls: Void = holder.acquireLocks()
             try await serve(holder, with: client)
             try await calls
         case "worker", "leaver":

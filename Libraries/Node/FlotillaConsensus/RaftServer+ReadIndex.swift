@@ -39,7 +39,7 @@ extension RaftServer {
     }
 
     mutating func receive(_ reply: ReadIndexReply, from sender: ServerUID, now: Instant, actions: inout Actions) {
-        guard role == .follower, leader == sender, let token = forwardedReads.take(id: reply.id) else { return }
+        guard role == .follower, leader == sender, let token = forwardedReads.remove(id: reply.id) else { return }
         if let index = reply.index, reply.term == term {
             actions.append(.readReady(token: token, index: index))
         } else {

@@ -8,7 +8,7 @@
 // The main loop:
 //
 //     while true {
-//         for event in takeEvents() {                    // messages, durable writes, lost connections, `.tick`
+//         for event in drainEvents() {                    // messages, durable writes, lost connections, `.tick`
 //             server.step(event, now: now, actions: &actions)
 //             carryOut(&actions)
 //         }

@@ -93,8 +93,8 @@ struct ForwardedReads: Sendable {
     /// The numbers of the requests that are not answered.
     var unanswered: [UInt64] { open.map(\.id) }
 
-    /// Removes the read of an answered request; `nil` if it was answered or aborted before.
-    mutating func take(id: UInt64) -> UInt64? {
+    /// Removes a forwarded read and returns its token, or `nil` if the read was already answered or aborted.
+    mutating func remove(id: UInt64) -> UInt64? {
         guard let position = open.firstIndex(where: { $0.id == id }) else { return nil }
         return open.remove(at: position).token
     }

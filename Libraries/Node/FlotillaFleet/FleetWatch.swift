@@ -54,7 +54,7 @@ package struct FleetWatch {
         silentSince[node] = now
     }
 
-    package mutating func take(_ report: NodeReport, from node: NodeID, at now: Instant) {
+    package mutating func record(_ report: NodeReport, from node: NodeID, at now: Instant) {
         if reports.updateValue(report, forKey: node)?.isTroubled == true, isUp(node) { wellSince[node] = now }
     }
 

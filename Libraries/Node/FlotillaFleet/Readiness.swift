@@ -60,7 +60,7 @@ package struct Readiness {
         return up.filter { round?.asked.insert($0).inserted == true }
     }
 
-    package mutating func take(_ duties: [Duty], of number: UInt64, from node: NodeID) {
+    package mutating func record(_ duties: [Duty], of number: UInt64, from node: NodeID) {
         guard number == roundNumber else { return }
         round?.answered.insert(node)
         round?.duties.formUnion(duties)

@@ -53,7 +53,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         guard let link else { return }
-        var buffer = take(unwrapInboundIn(data))
+        var buffer = prependUnfinishedFrame(to: unwrapInboundIn(data))
         do {
             let before = buffer.readableBytes
             try runtime.received(&buffer, on: link)
@@ -82,8 +82,8 @@ final class ConnectionHandler: ChannelInboundHandler {
         refuse(FlotillaError(.refused, reason), context: context)
     }
 
-    /// The unfinished frame, if there is one, and the new bytes. Only a frame that arrives in parts is copied.
-    private func take(_ arrived: ByteBuffer) -> ByteBuffer {
+    /// Returns the bytes of any unfinished frame followed by the new bytes. Copies only if a frame is unfinished.
+    private func prependUnfinishedFrame(to arrived: ByteBuffer) -> ByteBuffer {
         guard var buffer = unfinished else { return arrived }
         unfinished = nil
         buffer.writeImmutableBuffer(arrived)

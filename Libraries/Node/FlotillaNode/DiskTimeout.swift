@@ -21,11 +21,11 @@ struct DiskTimeout: Sendable {
         let hasEnded = await withCheckedContinuation { (continuation: CheckedContinuation<Bool, Never>) in
             // The work and the watch race for it.
             let waiting = OneTimeBox(continuation)
-            let watch = Task { if await isHung(progress) { waiting.take()?.resume(returning: false) } }
+            let watch = Task { if await isHung(progress) { waiting.remove()?.resume(returning: false) } }
             thread = DedicatedThread(name: "flotilla-stop") {
                 work()
                 watch.cancel()
-                waiting.take()?.resume(returning: true)
+                waiting.remove()?.resume(returning: true)
             }
         }
         guard hasEnded else {

@@ -151,7 +151,9 @@ public final class FlotillaNode: Service {
             handle.setRunning(NodeHandle.Running(address: address, loop: loop, runtime: runtime))
             follower = Task { [handle] in
                 // Ignore changes that are detected after the node has begun to stop.
-                await security.follow { change in if !Task.isCancelled { _ = handle.execute { $0.take(change) } } }
+                await security.follow { change in
+                    if !Task.isCancelled { _ = handle.execute { $0.applySecurityChange(change) } }
+                }
             }
             onReady(address)
             try await waitForEnd(of: ended)
@@ -214,7 +216,7 @@ public final class FlotillaNode: Service {
                         try runtime.accept(channel)
                     }
                 }
-            if let socket = configuration.reservedPort?.take() {
+            if let socket = configuration.reservedPort?.releaseDescriptor() {
                 return try await bootstrap.withBoundSocket(socket).get()
             }
             return try await bootstrap.bind(host: address.host, port: Int(address.port)).get()
@@ -245,7 +247,7 @@ public final class FlotillaNode: Service {
         let directoryStart = storage.directory.start
         let (configuration, machines, logger) = (configuration, machines, logger)
         try await loop.submit {
-            guard let recovered = storage.recovered.take(), let applyMark = storage.applyMark.take() else { return }
+            guard let recovered = storage.recovered.remove(), let applyMark = storage.applyMark.remove() else { return }
             // The signal handler for traps needs an alternate stack, because a state machine may overflow this thread's
             // stack.
             if configuration.handlesTraps { flotilla_take_signal_stack() }

@@ -46,10 +46,10 @@ final class Monitor<State>: @unchecked Sendable {
         return value
     }
 
-    /// Waits until `ready` returns `true` or the time is over, and then returns the result of `take`. Only one thread
+    /// Waits until `ready` returns `true` or the time is over, and then returns the result of `body`. Only one thread
     /// may wait.
     func wait<Value>(
-        nanoseconds: UInt64? = nil, until ready: (State) -> Bool, then take: (inout State) -> Value
+        nanoseconds: UInt64? = nil, until ready: (State) -> Bool, then body: (inout State) -> Value
     ) -> Value {
         pthread_mutex_lock(mutex)
         defer { pthread_mutex_unlock(mutex) }
@@ -63,7 +63,7 @@ final class Monitor<State>: @unchecked Sendable {
             }
         }
         waiting = false
-        return take(&state)
+        return body(&state)
     }
 
     private static func deadline(after nanoseconds: UInt64) -> timespec {

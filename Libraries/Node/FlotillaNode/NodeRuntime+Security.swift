@@ -83,8 +83,8 @@ extension NodeRuntime {
 
     // MARK: Changes
 
-    /// Uses certificates and rights that have changed.
-    func take(_ change: SecurityFiles.Change) {
+    /// Applies a change to the certificates or access rights.
+    func applySecurityChange(_ change: SecurityFiles.Change) {
         switch change {
         case .refused(let reason): logger.error("\(reason)")
         case .unused(let note): logger.warning("\(note)")

@@ -6,6 +6,6 @@ final class OneTimeBox<Value>: Sendable {
 
     init(_ value: consuming sending Value) { self.value = Mutex(value) }
 
-    /// Returns the value the first time, and `nil` after that.
-    func take() -> sending Value? { value.withLock { $0.take() } }
+    /// Removes and returns the value. Later calls return `nil`.
+    func remove() -> sending Value? { value.withLock { $0.take() } }
 }

@@ -25,10 +25,10 @@ package final class ReservedPort: Sendable {
         } catch { throw FlotillaError(.unreachable, "can't listen on \(host): \(error)") }
     }
 
-    deinit { if let descriptor = take() { close(descriptor) } }
+    deinit { if let descriptor = releaseDescriptor() { close(descriptor) } }
 
-    /// Hands the socket over, once.
-    func take() -> CInt? { descriptor.withLock { $0.take() } }
+    /// Transfers ownership of the socket to the caller. Later calls return `nil`.
+    func releaseDescriptor() -> CInt? { descriptor.withLock { $0.take() } }
 
     private static func bindSocket(to address: SocketAddress) throws(IOError) -> (descriptor: CInt, port: UInt16) {
         #if canImport(Glibc)

@@ -49,11 +49,11 @@ final class ResourceWatch {
         threads.runSoon { [directories, loop] in
             if trims { flotilla_trim_heap() }
             let use = ResourceUse.measure(dataDirectory: directories.data, logDirectory: directories.log)
-            loop.execute { bound.value.take(use) }
+            loop.execute { bound.value.handleMeasurement(use) }
         }
     }
 
-    private func take(_ measured: ResourceUse) {
+    private func handleMeasurement(_ measured: ResourceUse) {
         guard let runtime else { return }
         let resident = trimmer == nil ? nil : measured.residentBytes.map { Int(clamping: $0) }
         let counted = runtime.kernel.countedBytes

@@ -44,8 +44,8 @@ final class WALLoop {
         while !log.isStopped {
             let (preparations, removals, settled, stopping) = wait(&records)
             if !settled.isEmpty { log.forgetDeletions(settled) }
-            for result in preparations { take(result) }
-            for result in removals { take(result) }
+            for result in preparations { handlePreparation(result) }
+            for result in removals { handleRemoval(result) }
             if !records.isEmpty {
                 log.append(records)
                 records.removeAll(keepingCapacity: true)
@@ -93,14 +93,14 @@ final class WALLoop {
         return due == .max ? nil : due
     }
 
-    private func take(_ result: Result<PreparedFile, FileSystemError>) {
+    private func handlePreparation(_ result: Result<PreparedFile, FileSystemError>) {
         switch result {
         case .success(let file): log.fileReady(file)
         case .failure(let error): log.preparationFailed(error)
         }
     }
 
-    private func take(_ result: Result<Int, FileSystemError>) {
+    private func handleRemoval(_ result: Result<Int, FileSystemError>) {
         switch result {
         case .success(let count): log.filesRemoved(count)
         case .failure(let error): log.removalFailed(error)

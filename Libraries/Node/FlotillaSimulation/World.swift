@@ -337,7 +337,7 @@ package final class World {
     }
 
     /// Returns and clears the handler calls that machines have requested.
-    package func takeCalls() -> [HandlerCall] {
+    package func drainHandlerCalls() -> [HandlerCall] {
         defer { calls = [] }
         return calls
     }

@@ -29,7 +29,7 @@ extension ClusterClient {
     ) async throws -> Value {
         // Keys with one hash only wait for each other.
         let hash = [name.hashValue, key.hashValue].hashValue
-        return try await client.companion("updates") { KeyedSemaphores<Int>(1) }[hash].take(
+        return try await client.companion("updates") { KeyedSemaphores<Int>(1) }[hash].withPermit(
             within: deadline.timeLeft, update)
     }
 }

@@ -105,7 +105,7 @@ final class LockDesk: Sendable {
             defer { state.isListening = true }
             return !state.isListening
         }
-        if isFirst { Task { await take(messages) } }
+        if isFirst { Task { await receiveMessages(messages) } }
     }
 
     /// Whether the cluster runs a version with tickets. It is asked until it does.
@@ -118,7 +118,7 @@ final class LockDesk: Sendable {
         return true
     }
 
-    private func take(_ messages: SessionMessages<Locks>) async {
+    private func receiveMessages(_ messages: SessionMessages<Locks>) async {
         var iterator = messages.ignoringGracefulShutdown.makeAsyncIterator()
         var end = FlotillaError.clientWasShutDown
         while true {

@@ -15,7 +15,7 @@ enum CodedValue {
     static func write<Outcome>(
         _ value: some Encodable, _ show: (UnsafeRawBufferPointer) -> Outcome
     ) throws -> Outcome {
-        var writer = ValueWriter.take()
+        var writer = ValueWriter.acquire()
         defer {
             // A type that has kept its encoder may still write to it.
             if isKnownUniquelyReferenced(&writer) { writer.giveBack() }

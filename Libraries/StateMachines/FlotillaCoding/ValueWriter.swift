@@ -32,8 +32,8 @@ final class ValueWriter: @unchecked Sendable {
     /// A writer that has grown beyond so many bytes is let go of.
     private static let spareBytesMax = 64 << 10
 
-    /// A writer that has written nothing.
-    static func take() -> ValueWriter {
+    /// Returns an empty writer, reusing the spare writer if possible.
+    static func acquire() -> ValueWriter {
         let found = spare.withLockIfAvailable { spare -> ValueWriter? in
             defer { spare = nil }
             return spare

@@ -63,9 +63,9 @@ public struct Effects: Sendable {
 
     /// Resets `isReplyWithheld`.
     ///
-    /// - Returns: the value that it had.
+    /// - Returns: the previous value.
     @usableFromInline
-    mutating func takeWithheld() -> Bool {
+    mutating func resetReplyWithheld() -> Bool {
         defer { isReplyWithheld = false }
         return isReplyWithheld
     }

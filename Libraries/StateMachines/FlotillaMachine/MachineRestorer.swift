@@ -17,7 +17,7 @@ public final class MachineRestorer: @unchecked Sendable {
     ///
     /// - Throws: `WireError` if the machine refuses it, and on every later call.
     public func restore(_ piece: ByteBuffer) throws(WireError) {
-        let restored = try take()
+        let restored = try removeMachine()
         try restored.restore(piece)
         machine = restored
     }
@@ -26,7 +26,7 @@ public final class MachineRestorer: @unchecked Sendable {
     ///
     /// - Throws: `WireError` if the piece is malformed, and on every later call.
     public func restoreSessions(_ piece: ByteBuffer) throws(WireError) {
-        let restored = try take()
+        let restored = try removeMachine()
         try restored.restoreSessions(piece)
         machine = restored
     }
@@ -40,7 +40,7 @@ public final class MachineRestorer: @unchecked Sendable {
     /// Does the work that follows the last piece, so that `finish` is quick. Some machines decode their whole state then.
     package func complete() throws(WireError) {
         guard !isComplete else { return }
-        let restored = try take()
+        let restored = try removeMachine()
         try restored.finishRestore()
         machine = restored
         isComplete = true
@@ -51,10 +51,10 @@ public final class MachineRestorer: @unchecked Sendable {
     /// - Throws: `WireError` if pieces are missing, one was refused, or the machine was returned before.
     public func finish() throws(WireError) -> sending HostedMachine {
         try complete()
-        return try take()
+        return try removeMachine()
     }
 
-    private func take() throws(WireError) -> sending HostedMachine {
+    private func removeMachine() throws(WireError) -> sending HostedMachine {
         guard let taken = machine else {
             throw WireError(.malformed, "the machine was refused or handed over before")
         }

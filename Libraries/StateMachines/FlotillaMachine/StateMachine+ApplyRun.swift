@@ -74,7 +74,7 @@ extension StateMachine {
                 replies?.append(.unreadable)
                 return
             }
-            if effects.takeWithheld() {
+            if effects.resetReplyWithheld() {
                 if let place { sessions.withhold(place, at: header.index) }
                 replies?.append(withheldFrom: header.index)
             } else {
@@ -198,7 +198,7 @@ func shouldApply(_ place: CommandPrefix.Session, _ sessions: inout SessionTable,
 /// Finishes an event. It has no caller whose reply could be withheld, but others may have got theirs.
 @usableFromInline
 func finishEvent(_ effects: inout Effects, _ sessions: inout SessionTable) {
-    _ = effects.takeWithheld()
+    _ = effects.resetReplyWithheld()
     if !effects.lateReplies.isEmpty { noteLateReplies(&effects, &sessions) }
 }
 

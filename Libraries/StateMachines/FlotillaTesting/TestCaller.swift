@@ -277,7 +277,7 @@ final class TestCaller: ClientConnectionOwner {
         }
     }
 
-    func takeEvents(of session: SessionID) throws(FlotillaError) -> [SessionEvents.Event] {
+    func drainEvents(of session: SessionID) throws(FlotillaError) -> [SessionEvents.Event] {
         // Messages may still be in flight.
         pass(100_000_000)
         try rules.throwIfBroken()

@@ -146,14 +146,14 @@ public final class TestCluster<Machine: StateMachine> {
     /// Returns the messages that the state machine has sent to a session since the last call.
     public func takeMessages(to session: SessionID) throws(FlotillaError) -> [Machine.Message] {
         var messages: [Machine.Message] = []
-        for event in try caller.takeEvents(of: session) {
+        for event in try caller.drainEvents(of: session) {
             if case .message(let bytes, _) = event { messages.append(try read(bytes)) }
         }
         return messages
     }
 
     /// Returns the calls of handlers that the state machine has asked for since the last call.
-    public func takeHandlerCalls() -> [HandlerCall] { world.takeCalls() }
+    public func takeHandlerCalls() -> [HandlerCall] { world.drainHandlerCalls() }
 
     // MARK: Time
 

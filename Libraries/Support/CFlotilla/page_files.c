@@ -171,8 +171,8 @@ static void handle(int signal, siginfo_t *cause, void *context) {
     }
 }
 
-// Takes a signal, and keeps what was to be done at it.
-static int take(int signal) {
+// Installs the handler for a signal, and saves the previous action.
+static int install_handler(int signal) {
     // The former action is known before the handler can need it.
     if (sigaction(signal, NULL, &former[signal]) != 0) return -1;
     // Programs that this one starts inherit that a signal is ignored, but no handler.
@@ -185,14 +185,14 @@ static int take(int signal) {
     return sigaction(signal, &action, NULL);
 }
 
-static void take_signals(void) {
+static void install_handlers(void) {
     for (size_t i = 0; i < sizeof signals / sizeof *signals && refusal == 0; i++)
-        if (take(signals[i]) != 0) refusal = errno;
+        if (install_handler(signals[i]) != 0) refusal = errno;
 }
 
 int flotilla_write_pages_at_traps(void) {
     // Never again: whoever has installed a handler since may call this one, and the two would call each other for ever.
-    pthread_once(&once, take_signals);
+    pthread_once(&once, install_handlers);
     errno = refusal;
     return refusal == 0 ? 0 : -1;
 }

@@ -23,7 +23,7 @@ package struct LineCounter: Sendable {
 
     package init() {}
 
-    package mutating func take(_ byte: UInt8) {
+    package mutating func scan(_ byte: UInt8) {
         if byte == .carriageReturn || (byte == .lineFeed && !isAfterReturn) { line += 1 }
         isAfterReturn = byte == .carriageReturn
     }

@@ -1,6 +1,6 @@
 /// Detects the encoding and the shape of a file, which must be known before its first character is decoded.
 ///
-/// Pass all bytes to `take` once.
+/// Pass all bytes to `scan` once.
 package struct FileSurvey: Sendable {
     /// How many bytes of the beginning are kept.
     private static let headBytes = 64 << 10
@@ -27,8 +27,8 @@ package struct FileSurvey: Sendable {
     /// The first line with bytes that are not UTF-8.
     package var strayLine: Int? { strayByteLine ?? (rest.isEmpty ? nil : lines.line) }
 
-    /// Takes the next bytes.
-    package mutating func take(_ piece: [UInt8]) {
+    /// Examines the next bytes of the file.
+    package mutating func scan(_ piece: [UInt8]) {
         byteCount += piece.count
         head += piece.prefix(Self.headBytes - head.count)
         let bytes = rest.isEmpty ? piece : rest + piece
@@ -36,9 +36,9 @@ package struct FileSurvey: Sendable {
         var position = 0
         while position < bytes.count {
             let byte = bytes[position]
-            lines.take(byte)
+            lines.scan(byte)
             if byte < 0x80 {
-                takeCharacter(byte)
+                scanCharacter(byte)
                 position += 1
                 continue
             }
@@ -57,7 +57,7 @@ package struct FileSurvey: Sendable {
         }
     }
 
-    private mutating func takeCharacter(_ byte: UInt8) {
+    private mutating func scanCharacter(_ byte: UInt8) {
         switch byte {
         case .lineFeed:
             hasLineFeed = true

@@ -5,7 +5,7 @@ package enum SavedText {
     /// - Throws: if the file is not text, or its encoding can't be determined.
     package static func decode(_ bytes: [UInt8]) throws(FileFinding) -> String {
         var survey = FileSurvey()
-        survey.take(bytes)
+        survey.scan(bytes)
         var decoder = TextDecoder(try survey.encoding())
         return String(decoding: try decoder.decode(bytes, isLast: true), as: UTF8.self)
     }

@@ -48,7 +48,7 @@ package struct TextDecoder: Sendable {
         var text: [UInt8] = []
         text.reserveCapacity(piece.count + piece.count / 8)
         for byte in piece {
-            lines.take(byte)
+            lines.scan(byte)
             switch byte {
             case 0x00...0x7F: text.append(byte)
             case 0x80...0x9F:
@@ -90,7 +90,7 @@ package struct TextDecoder: Sendable {
                 throw FileFinding(line: lines.line, "half a character of UTF-16; save the file as UTF-8")
             }
             text += scalar.utf8
-            lines.take(UInt8(exactly: code) ?? 0)
+            lines.scan(UInt8(exactly: code) ?? 0)
             position += byteCount
         }
         rest = Array(bytes[position...])

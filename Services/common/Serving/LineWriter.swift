@@ -52,10 +52,10 @@ package final class LineWriter: Sendable {
     }
 
     private func writeWhatWaits() {
-        while let text = take() { output(text) }
+        while let text = drainLines() { output(text) }
     }
 
-    private func take() -> String? {
+    private func drainLines() -> String? {
         state.withLock { state in
             guard !state.lines.isEmpty else {
                 state.isWriting = false

@@ -42,7 +42,7 @@ struct NodeSettings {
             }
             node.kernel.commandBytes = size
         }
-        try Self.takeDiskLimits(layers, &node.kernel)
+        try Self.applyDiskLimits(layers, &node.kernel)
         node.kernel.clusters = try ClusterSettingsText.read(layers)
         _ = try Self.computesChecksums(layers)
         self.node = node
@@ -158,7 +158,7 @@ struct NodeSettings {
         return try (layers.choice(.walSyncMethod, methods), layers.choice(.walWriteStrategy, strategies))
     }
 
-    private static func takeDiskLimits(_ layers: SettingLayers, _ kernel: inout KernelConfiguration) throws {
+    private static func applyDiskLimits(_ layers: SettingLayers, _ kernel: inout KernelConfiguration) throws {
         if let limit = try layers.seconds(.diskStallLimit) { kernel.diskStallLimit = limit }
         if let limit = try layers.seconds(.diskHangLimit) { kernel.diskHangLimit = limit }
         guard kernel.diskHangLimit > kernel.diskStallLimit else {

@@ -47,7 +47,7 @@ final class Campaign: Sendable {
         state.withLock { $0.running = threads }
         for _ in 0..<threads {
             let thread = Thread { [self] in
-                while let seed = take() { runSeed(seed) }
+                while let seed = claimNextSeed() { runSeed(seed) }
                 state.withLock { $0.running -= 1 }
             }
             // The call stack gets deep when a job, a completion and a turn are nested.
@@ -64,7 +64,7 @@ final class Campaign: Sendable {
         }
     }
 
-    private func take() -> UInt64? {
+    private func claimNextSeed() -> UInt64? {
         state.withLock { state in
             guard state.next <= seeds.last, state.failures.count < failuresMax else { return nil }
             defer { state.next += 1 }

@@ -110,7 +110,7 @@ import Foundation
 
     /// Checks the new events, and that no application has ended by itself.
     func check() throws {
-        for event in try events.takeNew() {
+        for event in try events.readNewEvents() {
             count(event)
             try locks.check(event)
             try jobs.check(event)

@@ -36,7 +36,7 @@ import Foundation
         self.stage = stage
         random = stage.makeRandom()
         commands = SoakCommandLine(stage: stage, user: "backups")
-        let ports = try await stage.takePorts(3)
+        let ports = try await stage.allocatePorts(3)
         for (position, own) in ports.enumerated() {
             let name = "n\(position + 1)"
             let peers = ports.indices.filter { $0 != position }.flatMap {

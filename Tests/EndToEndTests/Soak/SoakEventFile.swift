@@ -21,8 +21,8 @@ final class SoakEventFile {
         try file.write(contentsOf: Data("\(process) \(kind.rawValue)\n".utf8))
     }
 
-    /// The events since the last call.
-    func takeNew() throws -> [SoakEvent] {
+    /// Returns the events that were written since the last call.
+    func readNewEvents() throws -> [SoakEvent] {
         let bytes = rest + (try reader.readToEnd() ?? Data())
         let lines = bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false)
         rest = Data(lines.last ?? Data())

@@ -46,7 +46,7 @@ import Foundation
     /// Starts the nodes, the archived clusters and the archiver.
     init(on stage: SoakStage) async throws {
         self.stage = stage
-        let ports = try await stage.takePorts(6)
+        let ports = try await stage.allocatePorts(6)
         let peers = ports.indices.map { "n\($0 + 1)=\(ports[$0].address)" }
         for (position, own) in ports.enumerated() {
             let others = peers.filter { $0 != peers[position] }.flatMap { ["--peer", $0] }

@@ -24,7 +24,7 @@ import Foundation
     /// Starts the hosts, and waits until each of them works.
     init(on stage: SoakStage) async throws {
         self.stage = stage
-        let all = try await stage.takePorts(3)
+        let all = try await stage.allocatePorts(3)
         for ports in all {
             let name = "\(ports.address)".replacing(":", with: "-")
             stage.nodes.append(
@@ -91,7 +91,7 @@ import Foundation
 
     private func readLines() throws {
         for node in stage.nodes {
-            for line in node.takeNewLines() {
+            for line in node.readNewLines() {
                 let words = line.split(separator: " ").map(String.init)
                 if words.first == "failed" { journal.count("create and add", succeeded: false) }
                 guard words.count == 3, words[0] == "added", let sum = Int(words[2]) else { continue }

@@ -119,8 +119,8 @@ import Foundation
     /// What all its processes have printed.
     var log: [Substring] { processes.flatMap { $0.printed.split(separator: "\n") } }
 
-    /// The whole lines that its processes have printed since the last call.
-    func takeNewLines() -> [Substring] {
+    /// Returns the complete lines that the node's processes have printed since the last call.
+    func readNewLines() -> [Substring] {
         var new: [Substring] = []
         for number in processes.indices.dropFirst(taken.process) {
             if number > taken.process { taken = (number, 0) }

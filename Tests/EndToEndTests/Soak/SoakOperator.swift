@@ -60,14 +60,14 @@
         while !fleet.stage.isTimeUp {
             for step in Self.round.shuffled(using: &order) where !fleet.stage.isTimeUp {
                 random = SeededRandom(seed: order.next())
-                try await take(step)
+                try await performStep(step)
                 // The pause limits the load.
                 try await Task.sleep(for: .milliseconds(200))
             }
         }
     }
 
-    private func take(_ step: Step) async throws {
+    private func performStep(_ step: Step) async throws {
         switch step {
         case .start: try await makeCluster(startCluster)
         case .create: try await makeCluster(createCluster)

@@ -47,7 +47,7 @@ import Foundation
     /// A generator for one actor, so that its draws don't depend on the speed of the others.
     func makeRandom() -> SeededRandom { SeededRandom(seed: random.next()) }
 
-    func takePorts(_ count: Int) async throws -> [SoakNode.Ports] {
+    func allocatePorts(_ count: Int) async throws -> [SoakNode.Ports] {
         var ports: [SoakNode.Ports] = []
         for own in try FreePorts.take(count) {
             ports.append(SoakNode.Ports(own: own, relay: try await network.openRelay(to: own)))
@@ -57,7 +57,7 @@ import Foundation
 
     /// Starts nodes that know each other.
     func startNodes(_ count: Int, settings: [String] = SoakFleet.flags) async throws {
-        let ports = try await takePorts(count)
+        let ports = try await allocatePorts(count)
         let peers = ports.indices.map { "n\($0 + 1)=\(ports[$0].address)" }
         for (position, own) in ports.enumerated() {
             let others = peers.filter { $0 != peers[position] }.flatMap { ["--peer", $0] }

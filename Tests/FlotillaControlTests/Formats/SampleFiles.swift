@@ -11,7 +11,7 @@ func read(
         Array(bytes[start..<min(start + piece, bytes.count)])
     }
     var survey = FileSurvey()
-    for piece in pieces { survey.take(piece) }
+    for piece in pieces { survey.scan(piece) }
     var reader = try survey.reader(format, fileName: name)
     var records: [FileRecord] = []
     for (position, piece) in pieces.enumerated() {

@@ -88,7 +88,7 @@ import Testing
         // A start reads the segments in this order.
         var loaded = LoadedSegments(uid: server.uid)
         for segment in server.storage.segments.segments.sorted(by: { $0.number > $1.number }) {
-            _ = loaded.take(segment.number, segment, [])
+            _ = loaded.addFile(segment.number, segment, [])
         }
         #expect(loaded.set.lookUp(2) == filled)
     }

@@ -188,7 +188,7 @@ final class FleetFiles {
         var recovered = RecoveredNode(nodeID: node.id)
         recovered.servers = replay.sortedServers
         for position in recovered.servers.indices {
-            recovered.servers[position].take(contents.servers[recovered.servers[position].creation.uid])
+            recovered.servers[position].attachFiles(contents.servers[recovered.servers[position].creation.uid])
             #expect(recovered.servers[position].missingData(in: path) == [])
         }
         recovered.peers = replay.nodeState.sortedPeers

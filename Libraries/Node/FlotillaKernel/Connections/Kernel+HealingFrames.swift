@@ -29,14 +29,14 @@ extension Kernel {
 
     func receive(_ message: HealingMessage, from node: NodeID) {
         switch message {
-        case .report(let report): fleetWatch.take(report, from: node, at: now)
+        case .report(let report): fleetWatch.record(report, from: node, at: now)
         case .chosenLeader(let uid, let term): if let server = servers[uid] { choose(server, for: term) }
         case .strays(let strays): if let peer = peersByID[node], peer.isUp { receive(strays, from: peer) }
         case .starved(let report): if let peer = peersByID[node], peer.isUp { receive(report, from: peer) }
         case .obsolete(let uids): deleteObsolete(uids)
         case .dutyQuery(let round): send(.duties(duties(of: node), round: round), to: node)
         case .duties(let duties, let round):
-            readiness.take(duties, of: round, from: node)
+            readiness.record(duties, of: round, from: node)
             checkReadiness()
         case .censusQuery(let ballot, let electorate, let page):
             takePart(in: ballot, of: electorate, page: page, for: node)

@@ -16,7 +16,7 @@ extension Kernel {
             report.term = server.core.term
         }
         guard report != fleetWatch[identity.id] else { return }
-        fleetWatch.take(report, from: identity.id, at: now)
+        fleetWatch.record(report, from: identity.id, at: now)
         for peer in peers { sendReport(to: peer) }
     }
 

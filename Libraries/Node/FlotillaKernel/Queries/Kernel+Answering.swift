@@ -40,13 +40,13 @@ extension Kernel {
             if hasChanged, link.features & Hello.separateQueriesFeature == 0 {
                 let error = FlotillaError(
                     .busy, "the state has changed since the first queries of the frame were answered")
-                reject(rest.takeCorrelations(), server: server.uid, error, on: link)
+                reject(rest.drainCorrelations(), server: server.uid, error, on: link)
                 return true
             }
             answerSome(&rest, of: ticket, from: server, to: link, since: stopwatch())
             return rest.isEmpty
         } refuse: { [unowned self] in
-            reject(rest.takeCorrelations(), server: server.uid, $0, on: link)
+            reject(rest.drainCorrelations(), server: server.uid, $0, on: link)
         }
     }
 
@@ -57,7 +57,7 @@ extension Kernel {
     ) {
         let isDeposed = ticket.isForLeader && server.core.role != .leader
         if let refusal = isDeposed ? notLeader(server) : refusalOfAnswers(by: server) {
-            return reject(queries.takeCorrelations(), server: server.uid, refusal, on: link)
+            return reject(queries.drainCorrelations(), server: server.uid, refusal, on: link)
         }
         if ticket.mayPark, park(ticket, in: server) { return _ = queries.next() }
         let context = queryContext(of: server)

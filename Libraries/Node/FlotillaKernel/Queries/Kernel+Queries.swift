@@ -170,7 +170,7 @@ extension Kernel {
         guard let link = links[ticket.link] else { return }
         if let correlation = ticket.aux { return respond(.error(error), to: link, correlation: correlation) }
         var queries = QueryBatch.Cursor(verified: ticket.body)
-        reject(queries.takeCorrelations(), server: server, error, on: link)
+        reject(queries.drainCorrelations(), server: server, error, on: link)
     }
 }
 

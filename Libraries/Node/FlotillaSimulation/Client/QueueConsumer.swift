@@ -61,8 +61,8 @@ final class QueueConsumer {
     private func act() throws(Violation) {
         guard let session else { return openSession() }
         try keepAlive(session)
-        try takeDeliveries(of: session)
-        try takeReply()
+        try receiveDeliveries(of: session)
+        try receiveReply()
         guard let (host, server) = world.leader(of: cluster) else { return }
         let isLate = sentAt + Self.patience <= world.scheduler.now
         if open == nil, let command = nextCommand(isIdle: isLate, at: server.machineVersion) {
@@ -113,8 +113,8 @@ final class QueueConsumer {
 
     // MARK: Receiving
 
-    private func takeDeliveries(of session: UInt64) throws(Violation) {
-        for message in trialClient.takeMessages() {
+    private func receiveDeliveries(of session: UInt64) throws(Violation) {
+        for message in trialClient.drainMessages() {
             for delivery in try read(Queue.Deliveries.self, from: message).list {
                 try truth.got(delivery, by: session)
                 if !held.contains(delivery.id) { held.append(delivery.id) }
@@ -122,7 +122,7 @@ final class QueueConsumer {
         }
     }
 
-    private func takeReply() throws(Violation) {
+    private func receiveReply() throws(Violation) {
         guard let open, let reply = open.copies.compactMap(trialClient.answer).first else { return }
         self.open = nil
         guard case .settle(let ids)? = open.command as? Queue.Command,

@@ -14,8 +14,8 @@ struct SimulatedSession {
         self.cluster = cluster
     }
 
-    /// Gives out the next serial.
-    mutating func take() -> CommandPrefix.Session {
+    /// Allocates the next serial number.
+    mutating func allocateSerial() -> CommandPrefix.Session {
         open.insert(next)
         defer { next += 1 }
         return CommandPrefix.Session(id: id, serial: next, lowestOpenSerial: open.min() ?? next)

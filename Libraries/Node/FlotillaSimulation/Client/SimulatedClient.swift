@@ -198,7 +198,7 @@ final class SimulatedClient: ClientConnectionOwner {
 
     /// Encodes a command's body, which is the same for every copy.
     private func seal(_ attempt: Attempt) {
-        attempt.place = sessions[cluster] != nil ? sessions[cluster]?.take() : nil
+        attempt.place = sessions[cluster] != nil ? sessions[cluster]?.allocateSerial() : nil
         attempt.body = ByteBuffer()
         CommandPrefix(session: attempt.place).encode(into: &attempt.body)
         attempt.work.encode(into: &attempt.body)

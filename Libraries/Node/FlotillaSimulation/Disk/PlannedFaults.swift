@@ -17,19 +17,19 @@ struct PlannedFaults {
     mutating func planRead() { read = true }
 
     /// Returns and clears the fault planned for the next sync.
-    mutating func takeSync() -> Sync? {
+    mutating func consumeSync() -> Sync? {
         defer { sync = nil }
         return sync
     }
 
     /// Returns and clears the `errno` planned for the next write.
-    mutating func takeWrite() -> Int32? {
+    mutating func consumeWrite() -> Int32? {
         defer { write = nil }
         return write
     }
 
     /// Returns whether the next read is planned to fail, and clears that plan.
-    mutating func takeRead() -> Bool {
+    mutating func consumeRead() -> Bool {
         defer { read = false }
         return read
     }

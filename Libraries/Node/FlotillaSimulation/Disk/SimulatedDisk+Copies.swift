@@ -18,7 +18,7 @@ extension SimulatedDisk {
 
     /// Fails an overwrite if there is no space for it. Any part of the data may still have been written. A buffered
     /// write may also succeed, so that only the sync fails.
-    func takeRoom(
+    func allocateSpace(
         for bytes: UnsafeRawBufferPointer, at offset: Int, _ job: DiskJob, _ handle: DiskHandle
     ) throws(DiskError) {
         guard needsRoomForCopies else { return }
@@ -38,7 +38,7 @@ extension SimulatedDisk {
     }
 
     /// Fails a sync if there is no space for it. The sectors may then be marked clean, and never be written.
-    func takeRoom(forSyncOf handle: DiskHandle, _ job: DiskJob) throws(DiskError) {
+    func allocateSpace(forSyncOf handle: DiskHandle, _ job: DiskJob) throws(DiskError) {
         // Only log files are overwritten. Other files got their space when they grew.
         guard needsRoomForCopies, Self.isLogFile(handle.path) else { return }
         let count = job.dirty.count * DiskFile.sectorBytes

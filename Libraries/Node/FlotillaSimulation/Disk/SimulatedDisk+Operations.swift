@@ -147,7 +147,7 @@ extension SimulatedDisk {
     private func syncDirectory(_ path: String, _ job: DiskJob) throws(DiskError) {
         guard names[path] != nil else { throw DiskError(ENOENT) }
         guard case .directory = names[path] else { throw DiskError(ENOTDIR) }
-        if planned.takeSync() != nil {
+        if planned.consumeSync() != nil {
             counts.failedSyncs += 1
             throw DiskError(EIO)
         }
@@ -180,7 +180,7 @@ extension SimulatedDisk {
     ) throws(DiskError) -> Int {
         precondition(count <= memory.capacity, "a read past its memory")
         try checkAlignment(handle, offset, count)
-        if planned.takeRead() || refusesToRead(offset..<offset + count, of: handle) {
+        if planned.consumeRead() || refusesToRead(offset..<offset + count, of: handle) {
             counts.failedReads += 1
             throw DiskError(EIO)
         }
@@ -205,13 +205,13 @@ extension SimulatedDisk {
         let range = offset..<offset + bytes.count
         let growth = range.upperBound - handle.file.cached.count
         try checkSpace(isNeeded: growth > 0, adding: growth, for: handle.path)
-        try takeRoom(for: bytes, at: offset, job, handle)
-        if let errno = planned.takeWrite() {
+        try allocateSpace(for: bytes, at: offset, job, handle)
+        if let errno = planned.consumeWrite() {
             counts.failedWrites += 1
             putPart(bytes, at: offset, in: handle.file)
             throw DiskError(errno)
         }
-        if job.isDurableWrite, let fault = planned.takeSync() {
+        if job.isDurableWrite, let fault = planned.consumeSync() {
             counts.failedSyncs += 1
             failDurableWrite(handle, bytes, range, fault)
             throw DiskError(EIO)
@@ -243,7 +243,7 @@ extension SimulatedDisk {
         try checkAlignment(handle, 0, count)
         try checkSpace(isNeeded: true, adding: count - handle.file.cached.count, for: handle.path)
         handle.file.forgetWrites()
-        if let errno = planned.takeWrite() {
+        if let errno = planned.consumeWrite() {
             counts.failedWrites += 1
             handle.file.putZeros(count: random.number(0...count / DiskFile.sectorBytes) * DiskFile.sectorBytes)
             throw DiskError(errno)
@@ -254,7 +254,7 @@ extension SimulatedDisk {
     /// Makes nothing durable, but may report a planned sync failure.
     private func writeOut(_ job: DiskJob) throws(DiskError) {
         let file = try writable(job).file
-        guard let fault = planned.takeSync() else { return }
+        guard let fault = planned.consumeSync() else { return }
         counts.failedSyncs += 1
         if fault == .marksClean { file.forgetDirty(file.dirty) }
         throw DiskError(EIO)
@@ -263,8 +263,8 @@ extension SimulatedDisk {
     private func sync(_ job: DiskJob) throws(DiskError) {
         let handle = try self.handle(job)
         let file = handle.file
-        try takeRoom(forSyncOf: handle, job)
-        if let fault = planned.takeSync() {
+        try allocateSpace(forSyncOf: handle, job)
+        if let fault = planned.consumeSync() {
             counts.failedSyncs += 1
             if fault == .marksClean { file.forgetDirty(job.dirty) }
             throw DiskError(EIO)

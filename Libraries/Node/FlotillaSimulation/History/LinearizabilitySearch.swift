@@ -96,10 +96,10 @@ struct LinearizabilitySearch<Model: SequentialModel> {
                 }
             } else {
                 keepIfLongest(state)
-                while let last = path.last, last.move.isForced { takeBack() }
+                while let last = path.last, last.move.isForced { undoLastMove() }
             }
             guard let last = path.last else { break }
-            takeBack()
+            undoLastMove()
             state = last.before
             cursor = resume(after: last.move)
         }
@@ -177,12 +177,12 @@ struct LinearizabilitySearch<Model: SequentialModel> {
         missing -= 1
     }
 
-    private mutating func takeBack() {
+    private mutating func undoLastMove() {
         let move = path.removeLast().move
         flip(move)
         guard move.isRequired else { return }
         events.unlift(move.operation)
-        ranks.takeBack(move.operation)
+        ranks.undoPlacement(move.operation)
         missing += 1
     }
 

@@ -30,8 +30,8 @@ struct RankOrder {
         while current < missing.count && missing[current] == 0 { current += 1 }
     }
 
-    /// Takes back the operation that was placed last.
-    mutating func takeBack(_ operation: Int) {
+    /// Undoes the placement of the most recently placed operation.
+    mutating func undoPlacement(_ operation: Int) {
         guard let level = level[operation] else { return }
         missing[level] += 1
         current = level

@@ -49,10 +49,10 @@ extension NodeProcess {
     }
 
     package func received(_ bytes: ByteBuffer, on end: ConnectionEnd) {
-        computer.whenAwake(self) { [self] in take(bytes, on: end) }
+        computer.whenAwake(self) { [self] in deliverToKernel(bytes, on: end) }
     }
 
-    private func take(_ bytes: ByteBuffer, on end: ConnectionEnd) {
+    private func deliverToKernel(_ bytes: ByteBuffer, on end: ConnectionEnd) {
         let key = end.key
         guard isServing, let kernel, let link = links[key] else { return }
         world.noteDelivery(bytes, from: end.peerHost ?? 0, to: computer.number)

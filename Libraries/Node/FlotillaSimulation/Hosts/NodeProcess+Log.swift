@@ -23,7 +23,7 @@ extension NodeProcess {
         let opened = WriteAheadLog(
             settings: settings, mode: mode, start: recovered.start, fileSystem: view,
             handlers: WriteAheadLog.Handlers(
-                durable: { [unowned self] in takeNotices($0, status: $1) },
+                durable: { [unowned self] in forwardNotices($0, status: $1) },
                 failure: { [unowned self] in
                     checkRoom($0); logFailed($0)
                 },
@@ -35,7 +35,7 @@ extension NodeProcess {
     }
 
     /// Passes durability notices to the kernel after a short delay, as if from another thread.
-    private func takeNotices(_ notices: [DurableNotice], status: WALStatus) {
+    private func forwardNotices(_ notices: [DurableNotice], status: WALStatus) {
         lastNotices = max(lastNotices, scheduler.now + world.plan.options.handover(&computer.random))
         scheduler.at(lastNotices) { [self] in
             computer.whenAwake(self) { [self] in

@@ -73,13 +73,13 @@ final class TreeWatchers {
         caller.later(milliseconds: 0...(isSlow ? 9_000 : 5)) { [self] in
             switch dispatcher.next(for: number) {
             case .wait: watches[number]?.isWaiting = true
-            case .page(let page): take(page, for: number)
+            case .page(let page): applyChanges(page, for: number)
             case .fetch(let request):
                 caller.ask(.changes(request)) { [self] reply, _ in
                     guard let reply else { return read(number) }
                     guard case .changes(let page) = reply.outcome else { return listAgain(number) }
                     dispatcher.move(number, to: page.next)
-                    take(page, for: number)
+                    applyChanges(page, for: number)
                 }
             }
         }
@@ -91,7 +91,7 @@ final class TreeWatchers {
         if let watch = watches.removeValue(forKey: number) { list(watch.range) }
     }
 
-    private func take(_ page: Tree.ChangePage, for number: Int) {
+    private func applyChanges(_ page: Tree.ChangePage, for number: Int) {
         guard var watch = watches[number], !page.changes.contains(where: \.lacksOld) else { return listAgain(number) }
         for change in page.changes {
             guard change.position >= watch.floor, watch.range.contains(change.key),

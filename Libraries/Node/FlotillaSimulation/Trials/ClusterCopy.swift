@@ -24,7 +24,7 @@ struct ClusterCopy {
     /// Adds the part that was requested at `next`.
     ///
     /// - Returns: `false` when the snapshot is gone.
-    mutating func take(_ part: SnapshotRead) throws(StorageError) -> Bool {
+    mutating func append(_ part: SnapshotRead) throws(StorageError) -> Bool {
         switch part.content {
         case .gone: return false
         case .file(let bytes, let length):

@@ -157,7 +157,7 @@ final class TrialClient: ClientConnectionOwner {
     func entry(_ number: UInt64) -> AppliedEntry? { entries[number] }
 
     /// Returns the messages that state machines have sent to this client's sessions since the last call.
-    func takeMessages() -> [ByteBuffer] {
+    func drainMessages() -> [ByteBuffer] {
         defer { messages = [] }
         return messages
     }

@@ -75,7 +75,7 @@ extension World {
                 return nil
             }
             do throws(StorageError) {
-                guard try copy.take(part) else { return nil }
+                guard try copy.append(part) else { return nil }
             } catch {
                 fail(.durability, "snapshot \(name) that a node gives away is damaged: \(error)")
                 return nil

@@ -52,7 +52,7 @@ extension World {
             : divide(
                 &division, members, keeping: members[0],
                 rivals: Array(members[1...].prefix(random.pick([1, 1, 2]))), trialClient)
-        guard isDivided, take(steps(in: division, members, isUndone, &random), &division, trialClient, &random),
+        guard isDivided, performSteps(steps(in: division, members, isUndone, &random), &division, trialClient, &random),
             isWhole(division, members, trialClient)
         else { return false }
         return end(request.cluster, trialClient) && isGone(request.cluster)
@@ -165,7 +165,7 @@ extension World {
         return random.shuffled(deletions + joins + restarts + members[1...].map { Step.add($0) })
     }
 
-    private func take(
+    private func performSteps(
         _ steps: [Step], _ division: inout Division, _ trialClient: TrialClient, _ random: inout Randomness
     ) -> Bool {
         // If the other members have stayed together, deleting a rival's whole cluster would delete them too.

@@ -36,7 +36,7 @@ struct ServerExamination {
             guard let (file, reader) = try? await segmentFiles.open(number) else { continue }
             // The file was only read, so a failed close loses nothing.
             _ = try? await files.perform(.close(file))
-            if loaded.take(number, reader.segment, reader.damages) { replaced.append(number) }
+            if loaded.addFile(number, reader.segment, reader.damages) { replaced.append(number) }
         }
         found.segments = loaded.set
         for parts in snapshots {
@@ -54,7 +54,7 @@ struct ServerExamination {
     func run(as known: RecoveredServer?, with wal: WALExamination, _ log: inout FindingLog) async {
         reportOtherFiles(&log)
         var server = known
-        server?.take(found)
+        server?.attachFiles(found)
         var live = LiveIndexes()
         let newest = found.snapshots.newestSnapshot?.name
         for parts in snapshots {

@@ -35,7 +35,7 @@ public struct DataDirectory: Sendable {
         precondition(newNodeID != .none, "a node without an identity")
         let opening = Opening(path: path, walPath: walPath ?? "\(path)/wal", name: name, files: files)
         try await opening.makeDirectory()
-        let lock = try await opening.takeLock()
+        let lock = try await opening.acquireLock()
         do throws(StorageError) {
             let (identity, previous) = try await opening.identity(newNodeID: newNodeID)
             return DataDirectory(
@@ -72,7 +72,7 @@ private struct Opening {
         }
     }
 
-    func takeLock() async throws(StorageError) -> OpenFile {
+    func acquireLock() async throws(StorageError) -> OpenFile {
         let lockPath = "\(path)/LOCK"
         let file = try await asStorageError { () async throws(FileSystemError) in
             try await files.open(lockPath, [.write, .create])

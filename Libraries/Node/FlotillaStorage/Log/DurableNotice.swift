@@ -51,7 +51,7 @@ struct NoticeCollector {
         }
     }
 
-    mutating func take() -> [DurableNotice] {
+    mutating func drain() -> [DurableNotice] {
         defer {
             let count = notices.count
             notices = []

@@ -226,7 +226,7 @@ extension WALReader {
             }
             let batch = WALBatchReader(image, at: offset, header: found.header)
             guard batch.isWhole || wasDurable(found.header.number, at: offset, in: image, next: next) else { break }
-            take(batch, found, image, at: offset)
+            replayBatch(batch, found, image, at: offset)
             offset += found.header.paddedLength
         }
         endFile(image, at: offset, next: next)
@@ -253,7 +253,7 @@ extension WALReader {
         return later
     }
 
-    private mutating func take(
+    private mutating func replayBatch(
         _ batch: WALBatchReader, _ found: (header: WALBatchHeader, checksum: UInt32), _ image: WALFileImage,
         at offset: Int
     ) {
@@ -264,7 +264,7 @@ extension WALReader {
         for record in batch.records {
             if case .entries(let run, _, _) = record.content { entryCount += UInt64(run.count) }
             let wrong = replay.apply(record)
-            if let (server, missing) = replay.takeGap() {
+            if let (server, missing) = replay.consumeGap() {
                 gaps[server] = image.damage(.gap, at: record.offset, server: server, entries: missing)
             }
             guard let wrong else { continue }

@@ -45,8 +45,8 @@ struct WALReplay {
     /// The gap before the entries that were applied last.
     private var gap: (server: ServerUID, entries: ClosedRange<LogIndex>)?
 
-    /// Returns the gap before the entries that were applied last, once; `nil` if there is none.
-    mutating func takeGap() -> (server: ServerUID, entries: ClosedRange<LogIndex>)? {
+    /// Returns and clears the gap before the most recently applied entries, if there is a gap.
+    mutating func consumeGap() -> (server: ServerUID, entries: ClosedRange<LogIndex>)? {
         defer { gap = nil }
         return gap
     }

@@ -50,7 +50,7 @@ extension WriteAheadLog {
     private func assemble(_ current: Current) {
         builder.begin(seed: current.seed, offset: current.offset)
         let space = spaceForBatch(current)
-        takeCheckpoint(space: space)
+        appendCheckpointItems(space: space)
         guard checkpoint.isEmpty else { return }
         while let next = queue.popFirst() {
             switch consume next {
@@ -111,7 +111,7 @@ extension WriteAheadLog {
         return false
     }
 
-    private func takeCheckpoint(space: Int) {
+    private func appendCheckpointItems(space: Int) {
         while let item = checkpoint.first {
             var marked = item
             if case .checkpointEnd = item {
@@ -180,7 +180,7 @@ extension WriteAheadLog {
         batchWithoutSpace = nil
         if let releasing { release(before: releasing) }
         if hadNoSpace { spaceFound() }
-        let notices = collector.take()
+        let notices = collector.drain()
         // Nobody waits for a seal. Any other batch also shows the owner that the disk works.
         if flight.records > 0 || hadNoSpace { handlers.durable(notices, status) }
         pump()

@@ -91,13 +91,13 @@ extension EntriesRecord {
         var parts: [EntriesRecord] = []
         var rest = self
         while rest.count > 0 {
-            let part = rest.takePrefix(limit: limit)
+            let part = rest.removePrefix(limit: limit)
             parts.append(part)
         }
         return parts
     }
 
-    private mutating func takePrefix(limit: Int) -> EntriesRecord {
+    private mutating func removePrefix(limit: Int) -> EntriesRecord {
         var taken = bytes.withUnsafeReadableBytes { EntryRun.prefix(of: count, in: $0, limit: limit) }
         if taken.count == 0 { taken = (1, bytes.withUnsafeReadableBytes { EntryRun.byteCount(of: 1, in: $0) }) }
         guard let slice = bytes.readSlice(length: taken.bytes) else { preconditionFailure("entries end early") }

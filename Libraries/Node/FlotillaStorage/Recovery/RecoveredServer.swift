@@ -29,7 +29,7 @@ public struct RecoveredServer {
     package internal(set) var files: ServerFiles?
     /// The last index that the log has reached, as the write-ahead log says, not counting truncated entries.
     var knownEnd = LogIndex.zero
-    /// The index from which on entries come from the write-ahead log, and not from segments. `take` sets it.
+    /// The first index whose entry comes from the write-ahead log instead of a segment. Set by `attachFiles`.
     private(set) var firstUnflushedIndex = LogIndex.zero
     private let snapshotConfiguration: (index: LogIndex, configuration: ClusterConfiguration)?
     /// The part of the log before each gap, in order. Its entries are kept, because they may be in the write-ahead log
@@ -64,7 +64,7 @@ extension RecoveredServer {
     mutating func truncate(from: LogIndex) {
         guard from <= entries.lastIndex else { return }
         // The parts behind it are truncated as well.
-        _ = takeParts(behind: from)
+        _ = removeParts(after: from)
         entries.truncate(from: from)
         while let last = termRuns.last, last.first >= from { termRuns.removeLast() }
         while let last = configurations.last, last.index >= from, last.index > .zero { configurations.removeLast() }
@@ -79,7 +79,7 @@ extension RecoveredServer {
         _ record: EntriesRecord, runs: [(first: LogIndex, term: Term)],
         configurations new: [(index: LogIndex, configuration: ClusterConfiguration)], loadingFrom firstLoaded: LogIndex
     ) -> Bool {
-        let later = takeParts(behind: record.first)
+        let later = removeParts(after: record.first)
         guard add(record, runs: runs, configurations: new, loadingFrom: firstLoaded) else { return false }
         // All that follows the entries in the log was to be written again too, but a crash may have prevented that.
         for part in later.reversed() {
@@ -152,8 +152,8 @@ extension RecoveredServer {
         return term(at: snapshot.index.next).map { $0 < snapshot.term } ?? false
     }
 
-    /// Adds the server's files, and hides the entries in them that the write-ahead log has replaced.
-    mutating func take(_ found: ServerFiles?) {
+    /// Attaches the member's files, and hides the entries in those files that the write-ahead log has replaced.
+    mutating func attachFiles(_ found: ServerFiles?) {
         firstUnflushedIndex = min(table.firstIndex, found?.firstUnflushedIndex(of: self) ?? entries.firstIndex)
         var reconciled = found
         reconciled?.reconcile(with: self)
@@ -169,10 +169,10 @@ extension RecoveredServer {
         return max(before, snapshot.index).next...last
     }
 
-    /// Called for an index that may be in or before a gap. The log then ends before the index.
+    /// Removes the parts of the log that follow a gap and begin after `index`.
     ///
-    /// - Returns: the parts of the log that were behind the gaps, the last one first.
-    private mutating func takeParts(behind index: LogIndex) -> [LaterPart] {
+    /// - Returns: the removed parts, in reverse order.
+    private mutating func removeParts(after index: LogIndex) -> [LaterPart] {
         var taken: [LaterPart] = []
         while let before = beforeGaps.last, index < entries.firstIndex {
             let first = entries.firstIndex

@@ -107,7 +107,7 @@ public struct Recovery {
     private mutating func result(with contents: ServersDirectory.Contents) -> RecoveredNode {
         var servers = reader.replay.sortedServers
         for position in servers.indices {
-            servers[position].take(contents.servers[servers[position].creation.uid])
+            servers[position].attachFiles(contents.servers[servers[position].creation.uid])
             let directory = servers[position].files?.snapshots.directory.path ?? settings.directory
             for damage in servers[position].missingData(in: directory) { reader.add(damage) }
         }

@@ -26,7 +26,7 @@ final class OpenSegments: Sendable {
 
     private struct State {
         var slots: [OpenFile: Slot] = [:]
-        /// The files that `take` finds. The others are closed once they have no user.
+        /// The files that `acquire` finds. The others are closed once they have no user.
         var current: [Key: OpenFile] = [:]
         var uses: UInt64 = 0
     }
@@ -45,8 +45,8 @@ final class OpenSegments: Sendable {
     /// The number of open files.
     var count: Int { state.withLock { $0.slots.count } }
 
-    /// The file of a segment; `nil` if it is not open. It must be released after use.
-    func take(_ segment: Segment) -> OpenFile? {
+    /// Returns the file of a segment, or `nil` if the file is not open. The caller must release the file after use.
+    func acquire(_ segment: Segment) -> OpenFile? {
         state.withLock { state in
             guard let file = state.current[Key(segment)], let place = state.slots.index(forKey: file) else {
                 return nil

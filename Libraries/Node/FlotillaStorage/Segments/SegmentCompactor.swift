@@ -111,9 +111,9 @@ package struct SegmentCompactor: Sendable {
         }
     }
 
-    /// Reads entries, and passes them to `take` about a megabyte at a time.
+    /// Reads entries, and passes them to `body` about a megabyte at a time.
     private func read(
-        _ positions: [Int], of file: SegmentFile, _ take: (ByteBuffer) async throws(StorageError) -> Void
+        _ positions: [Int], of file: SegmentFile, _ body: (ByteBuffer) async throws(StorageError) -> Void
     ) async throws(StorageError) {
         var memory = AlignedMemory(capacity: min(Self.readBytes, file.index.entryBytes))
         var place = 0
@@ -121,7 +121,7 @@ package struct SegmentCompactor: Sendable {
             let end = stretch(of: positions, from: place, in: file)
             let need = file.index.end(of: positions[end]) - file.index.record(at: positions[place]).offset
             if memory.capacity < need { memory = AlignedMemory(capacity: need) }
-            try await take(try await read(positions[place...end], of: file, into: memory))
+            try await body(try await read(positions[place...end], of: file, into: memory))
             place = end + 1
         }
     }

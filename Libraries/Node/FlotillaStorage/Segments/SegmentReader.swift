@@ -139,7 +139,7 @@ extension SegmentReader {
         _ first: Int, through last: Int, of segment: SegmentFile
     ) async throws(SegmentReadError) -> (bytes: ByteBuffer, count: Int) {
         let start = segment.index.record(at: first).offset
-        let memory = takeMemory(segment.index.end(of: last) - start)
+        let memory = acquireMemory(segment.index.end(of: last) - start)
         defer { giveBack(memory) }
         let got: Int
         do throws(FileSystemError) {
@@ -163,7 +163,7 @@ extension SegmentReader {
         _ body: (SegmentFile) async throws(SegmentReadError) -> Value
     ) async throws(SegmentReadError) -> Value {
         let file: SegmentFile
-        if let known = await takeKnown(entries, of: segment) {
+        if let known = await acquireVerifiedFile(entries, of: segment) {
             file = known
         } else {
             file = try await verify(segment)
@@ -180,26 +180,28 @@ extension SegmentReader {
         }
     }
 
-    /// Takes the file of a segment that was verified before.
+    /// Acquires the file of a segment that has already been verified.
     ///
-    /// - Returns: `nil` for another segment, and if anything is not as it was then. `verify` finds out what is wrong.
-    private func takeKnown(_ entries: ClosedRange<LogIndex>, of segment: Segment) async -> SegmentFile? {
-        guard let (outline, whole) = indexes.find(segment), let file = await take(segment, outline) else { return nil }
+    /// - Returns: `nil` if the segment is unverified or has changed. `verify` then determines what is wrong.
+    private func acquireVerifiedFile(_ entries: ClosedRange<LogIndex>, of segment: Segment) async -> SegmentFile? {
+        guard let (outline, whole) = indexes.find(segment), let file = await acquireFile(segment, outline) else {
+            return nil
+        }
         var index = whole
         if index == nil {
-            index = await outline.index(of: entries, in: file, files: files, memory: takeMemory, giveBack: giveBack)
+            index = await outline.index(of: entries, in: file, files: files, memory: acquireMemory, giveBack: giveBack)
         }
         if let index { return SegmentFile(path: outline.path, file: file, header: outline.header, index: index) }
         await open.release(file)
         return nil
     }
 
-    /// Takes the open file of a segment, or opens it again if it still has the same header.
-    private func take(_ segment: Segment, _ outline: SegmentOutline) async -> OpenFile? {
-        if let file = open.take(segment) { return file }
+    /// Acquires the open file of a segment, or reopens the file if its header is unchanged.
+    private func acquireFile(_ segment: Segment, _ outline: SegmentOutline) async -> OpenFile? {
+        if let file = open.acquire(segment) { return file }
         // After any error here, `verify` opens and reads the file again, and reports an error that lasts.
         guard let file = try? await files.open(outline.path) else { return nil }
-        let memory = takeMemory(SegmentHeader.byteCount)
+        let memory = acquireMemory(SegmentHeader.byteCount)
         defer { giveBack(memory) }
         let got = (try? await files.read(file, at: 0, count: SegmentHeader.byteCount, into: memory)) ?? 0
         let bytes = UnsafeRawBufferPointer(rebasing: memory.bytes[..<got])
@@ -224,8 +226,8 @@ extension SegmentReader {
         return opened
     }
 
-    /// Memory for a read. It may contain old data.
-    private func takeMemory(_ count: Int) -> AlignedMemory {
+    /// Returns a buffer for a read. The buffer may contain old data.
+    private func acquireMemory(_ count: Int) -> AlignedMemory {
         let kept = memory.withLock { pieces -> AlignedMemory? in
             pieces.firstIndex { $0.capacity >= count }.map { pieces.remove(at: $0) }
         }

@@ -27,14 +27,14 @@ package struct LoadedSegments: Sendable {
         return set
     }
 
-    /// Adds a segment file. Call this for the highest number first.
+    /// Adds a segment file. Files must be added in descending order of their numbers.
     ///
     /// - Parameters:
     ///   - segment: what the file contains; `nil` if its header can't be read.
     ///   - found: the damage in the file.
-    /// - Returns: whether a newer segment replaces it. Then it is not in the set. It replaces no others itself, and its
-    ///   damage does not matter.
-    mutating func take(_ number: UInt64, _ segment: Segment?, _ found: [Damage]) -> Bool {
+    /// - Returns: whether a newer segment replaces this segment. A replaced segment is not added and replaces no
+    ///   other segments, and its damage is ignored.
+    mutating func addFile(_ number: UInt64, _ segment: Segment?, _ found: [Damage]) -> Bool {
         highestNumber = max(highestNumber, number)
         // Without its header, the order of a file is known only if it is the first or the last that was replaced:
         // these have their numbers for their orders.
@@ -96,12 +96,12 @@ extension SegmentSet {
                 guard error.isOfDamage else { throw error }
                 let damage = Damage(
                     file: segmentFiles.path(number), offset: 0, kind: .fileHeader, server: uid, isRefusal: true)
-                if loaded.take(number, nil, [damage]) { replaced.append(number) }
+                if loaded.addFile(number, nil, [damage]) { replaced.append(number) }
                 continue
             }
             guard let (file, reader) = opened else { continue }
             do throws(FileSystemError) { try await files.perform(.close(file)) } catch { throw StorageError(error) }
-            if loaded.take(number, reader.segment, reader.damages) { replaced.append(number) }
+            if loaded.addFile(number, reader.segment, reader.damages) { replaced.append(number) }
         }
         try await segmentFiles.remove(replaced)
         return loaded

@@ -33,8 +33,8 @@ package struct StorageJob: Sendable {
         case sumUp(FrozenState)
         /// Promotes a checkpoint to a snapshot.
         case promote(SnapshotFile)
-        /// Restores a state machine: calls `take` with each piece of a snapshot, and then with `nil`.
-        case restore(SnapshotFile, take: @Sendable (SnapshotPiece?) throws -> Void)
+        /// Restores a state machine: calls `handlePiece` with each piece of a snapshot, and then with `nil`.
+        case restore(SnapshotFile, handlePiece: @Sendable (SnapshotPiece?) throws -> Void)
         /// Finds the segments that are not needed any more because of a snapshot, and rewrites those with few live
         /// entries.
         case compact(CompactionOrder)

@@ -73,9 +73,9 @@ extension StorageWorker {
             let next: SnapshotPosition?
             switch (order.position, order.content) {
             case (.file(let offset), .file(let bytes, let length)):
-                next = try await takeFile(bytes, at: offset, length: length, order, of: uid, limits, &current)
+                next = try await receiveFileChunk(bytes, at: offset, length: length, order, of: uid, limits, &current)
             case (.entries(let index), .entries(let bytes, let more)):
-                next = try await takeEntries(bytes, after: index, more: more, order, &current)
+                next = try await receiveEntryChunk(bytes, after: index, more: more, order, &current)
             default: throw StorageError(.corrupt, "a part of a snapshot that is none of what was asked for")
             }
             if let current { incoming.withLock { $0[uid] = current } }
@@ -86,7 +86,7 @@ extension StorageWorker {
         }
     }
 
-    private func takeFile(
+    private func receiveFileChunk(
         _ bytes: ByteBuffer, at offset: UInt64, length: UInt64, _ order: ChunkOrder, of uid: ServerUID,
         _ limits: SegmentLimits, _ current: inout IncomingSnapshot?
     ) async throws(StorageError) -> SnapshotPosition? {
@@ -111,7 +111,7 @@ extension StorageWorker {
         return .entries(after: .zero)
     }
 
-    private func takeEntries(
+    private func receiveEntryChunk(
         _ bytes: ByteBuffer, after index: LogIndex, more: Bool, _ order: ChunkOrder,
         _ current: inout IncomingSnapshot?
     ) async throws(StorageError) -> SnapshotPosition? {

@@ -70,8 +70,8 @@ package final class StorageWorker: Sendable {
             let (checksum, bytes) = try await checksum(of: state, uid)
             return .summedUp(checksum, bytes: bytes)
         case .promote(let checkpoint): return .snapshot(try await checkpoint.durablyPromote(files))
-        case .restore(let file, let take):
-            return .restored(try await restore(file, take))
+        case .restore(let file, let handlePiece):
+            return .restored(try await restore(file, handlePiece))
         case .compact(let order): return .compacted(try await compact(order, of: uid, limits))
         case .examine(let order): return .examined(try await repair(order, of: uid).missing())
         case .repair(let order, let found): return .repaired(try await repair(order, of: uid).write(found))
@@ -221,12 +221,14 @@ package final class StorageWorker: Sendable {
     }
 
     private func restore(
-        _ file: SnapshotFile, _ take: @Sendable (SnapshotPiece?) throws -> Void
+        _ file: SnapshotFile, _ handlePiece: @Sendable (SnapshotPiece?) throws -> Void
     ) async throws(StorageError) -> MachineVersion {
         try await SnapshotReader.with(file, files: files) { (reader) async throws(StorageError) in
             while true {
                 let piece = try await reader.nextPiece()
-                do { try take(piece) } catch { throw StorageError(.machine, "the state machine rejects it: \(error)") }
+                do { try handlePiece(piece) } catch {
+                    throw StorageError(.machine, "the state machine rejects it: \(error)")
+                }
                 if piece == nil { return reader.metadata.machineVersion }
             }
         }

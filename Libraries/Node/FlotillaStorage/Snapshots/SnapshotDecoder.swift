@@ -52,9 +52,9 @@ package struct SnapshotDecoder: Sendable {
     ///   after that.
     package mutating func next() throws(StorageError) -> Step {
         switch stage {
-        case .header: return try takeHeader()
-        case .metadata(let header): return try takeMetadata(header)
-        case .blocks: return try takeBlock()
+        case .header: return try decodeHeader()
+        case .metadata(let header): return try decodeMetadata(header)
+        case .blocks: return try decodeBlock()
         case .ended: return .end
         }
     }
@@ -63,13 +63,13 @@ package struct SnapshotDecoder: Sendable {
         StorageError(.corrupt, "the snapshot is corrupted at offset \(offset): \(reason)")
     }
 
-    private mutating func take(_ count: Int) -> ByteBuffer? {
+    private mutating func readBytes(_ count: Int) -> ByteBuffer? {
         guard let bytes = unread.readSlice(length: count) else { return nil }
         offset += UInt64(count)
         return bytes
     }
 
-    private mutating func takeHeader() throws(StorageError) -> Step {
+    private mutating func decodeHeader() throws(StorageError) -> Step {
         guard length >= SnapshotFormat.fileBytesMin, length <= SnapshotFormat.fileBytesMax else {
             throw damaged("invalid snapshot size of \(length) bytes")
         }
@@ -84,16 +84,16 @@ package struct SnapshotDecoder: Sendable {
         guard header.metadataLength <= SnapshotFormat.metadataBytesMax,
             UInt64(header.metadataLength) <= length - SnapshotFormat.fileBytesMin
         else { throw damaged("metadata of \(header.metadataLength) bytes does not fit") }
-        _ = take(SnapshotHeader.byteCount)
+        _ = readBytes(SnapshotHeader.byteCount)
         self.seed = seed
         stage = .metadata(header)
         return try next()
     }
 
-    private mutating func takeMetadata(_ header: SnapshotHeader) throws(StorageError) -> Step {
+    private mutating func decodeMetadata(_ header: SnapshotHeader) throws(StorageError) -> Step {
         guard unread.readableBytes >= Int(header.metadataLength) else { return .needsBytes }
         let start = offset
-        guard let encoded = take(Int(header.metadataLength)),
+        guard let encoded = readBytes(Int(header.metadataLength)),
             encoded.withUnsafeReadableBytes({ Checksum.crc32c($0) }) == header.metadataChecksum
         else {
             offset = start
@@ -106,7 +106,7 @@ package struct SnapshotDecoder: Sendable {
         return try next()
     }
 
-    private mutating func takeBlock() throws(StorageError) -> Step {
+    private mutating func decodeBlock() throws(StorageError) -> Step {
         guard offset < length else { throw damaged("its end block is missing, or is followed by more data") }
         guard let head = unread.getSlice(at: unread.readerIndex, length: SnapshotBlock.byteCount) else {
             return .needsBytes
@@ -126,13 +126,13 @@ package struct SnapshotDecoder: Sendable {
             throw damaged("a block of \(block.length) bytes does not fit")
         }
         guard unread.readableBytes >= span else { return .needsBytes }
-        if kind == .end { return try takeEnd() }
+        if kind == .end { return try decodeEnd() }
         guard
             let payload = unread.getSlice(at: unread.readerIndex + SnapshotBlock.byteCount, length: Int(block.length)),
             block.matches(payload)
         else { throw damaged("the checksum of a block's payload does not match") }
         let piece = try piece(kind, payload)
-        _ = take(span)
+        _ = readBytes(span)
         self.kind = kind
         tally.add(kind, checksum: checksum)
         return .piece(piece)
@@ -157,13 +157,13 @@ package struct SnapshotDecoder: Sendable {
         }
     }
 
-    private mutating func takeEnd() throws(StorageError) -> Step {
+    private mutating func decodeEnd() throws(StorageError) -> Step {
         guard UInt64(SnapshotEnd.byteCount) == length - offset,
             let bytes = unread.getSlice(at: unread.readerIndex, length: SnapshotEnd.byteCount),
             let end = SnapshotEnd.load(from: bytes, seed: seed, offset: offset), end.length == length,
             end.tally == tally
         else { throw damaged("its end block is invalid, or does not match the blocks received") }
-        _ = take(SnapshotEnd.byteCount)
+        _ = readBytes(SnapshotEnd.byteCount)
         guard unread.readableBytes == 0 else { throw damaged("more data follows its end block") }
         stage = .ended
         return .end

@@ -201,7 +201,7 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         guard reader.hasAddedFields() else { return }
         zone = try reader.string()
         release = try Release(from: &reader)
-        if reader.take(.room) { room = try Room(from: &reader) }
+        if reader.consumeTag(.room) { room = try Room(from: &reader) }
     }
 }
 

@@ -132,6 +132,6 @@ public enum QueryBatch {
         }
 
         /// Skips all remaining queries, and returns their correlation IDs.
-        package mutating func takeCorrelations() -> [UInt64] { (0..<left).compactMap { _ in next()?.correlation } }
+        package mutating func drainCorrelations() -> [UInt64] { (0..<left).compactMap { _ in next()?.correlation } }
     }
 }

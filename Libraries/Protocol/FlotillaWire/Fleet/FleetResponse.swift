@@ -134,7 +134,7 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
     public init(from reader: inout WireReader) throws(WireError) {
         self.init(servers: try reader.serverSummaries(), more: try reader.bool(), isDeleted: try reader.bool())
         try readAdditions(from: &reader)
-        isFromCandidate = reader.take(.candidate)
+        isFromCandidate = reader.consumeTag(.candidate)
     }
 
     private mutating func readAdditions(from reader: inout WireReader) throws(WireError) {
@@ -144,7 +144,7 @@ public struct ServerPage: Equatable, Sendable, WireCodable {
             servers[position].shortage = try reader.string(limit: Limits.errorMessageBytes)
             servers[position].isRestored = try reader.bool()
         }
-        guard reader.take(.obstacles) else { return }
+        guard reader.consumeTag(.obstacles) else { return }
         for position in servers.indices {
             servers[position].obstacle = try reader.string(limit: Limits.errorMessageBytes)
         }

@@ -98,7 +98,7 @@ extension PeerMessage.StartServer: WireCodable {
             joining: try reader.bool() ? Joining(member: try Member(from: &reader), term: try reader.term()) : nil,
             createdAt: reader.hasAddedFields() ? try reader.integer() : nil)
         try initial.readAdditions(from: &reader)
-        guard createdAt != nil, reader.take(.invitation) else { return }
+        guard createdAt != nil, reader.consumeTag(.invitation) else { return }
         joining?.history = HistoryID(rawValue: try reader.integer())
         joining?.size = try MemberSize(from: &reader)
         joining?.mayUseReserve = try reader.bool()

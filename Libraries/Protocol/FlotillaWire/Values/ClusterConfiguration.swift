@@ -184,7 +184,9 @@ extension ClusterConfiguration {
         formatLevel = FormatLevel(try reader.integer())
         let (old, new): (ServerUID, ServerUID) = (try reader.identifier(), try reader.identifier())
         if formatLevel >= .healing, reader.hasAddedFields() { intent = try Intent(from: &reader) }
-        if formatLevel >= .histories, reader.take(.histories) { history = HistoryID(rawValue: try reader.integer()) }
+        if formatLevel >= .histories, reader.consumeTag(.histories) {
+            history = HistoryID(rawValue: try reader.integer())
+        }
         guard old != .none || new != .none else { return }
         guard old != new, member(old) != nil, member(new) != nil, formatLevel >= .moves else {
             throw WireError(.malformed, "a move from \(old) to \(new), which are not two members")

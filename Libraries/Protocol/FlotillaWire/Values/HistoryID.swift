@@ -30,7 +30,7 @@ extension WireReader {
     mutating func readHistories<Element>(
         of elements: inout [Element], _ history: WritableKeyPath<Element, HistoryID?>
     ) throws(WireError) {
-        guard take(.histories) else { return }
+        guard consumeTag(.histories) else { return }
         for index in elements.indices { elements[index][keyPath: history] = HistoryID(rawValue: try integer()) }
     }
 }

@@ -63,7 +63,7 @@ public struct SessionMessages<Machine: StateMachine>: AsyncSequence, Sendable {
         ///   permission; the sequence then finishes.
         public mutating func next() async throws(FlotillaError) -> SessionMessage<Machine>? {
             while await nextArrival() != nil {
-                if let raw = inbox.take(), let message = try SessionMessage<Machine>(raw) { return message }
+                if let raw = inbox.popFirst(), let message = try SessionMessage<Machine>(raw) { return message }
             }
             return nil
         }

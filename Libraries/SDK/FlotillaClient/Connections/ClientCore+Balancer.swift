@@ -29,7 +29,7 @@ struct BalancerSearch {
         waiters.append(ended)
     }
 
-    mutating func takeDial() -> Bool {
+    mutating func reserveDial() -> Bool {
         guard dialsLeft > 0, openDials < Self.dialsAtOnce else { return false }
         (dialsLeft, openDials) = (dialsLeft - 1, openDials + 1)
         return true
@@ -74,7 +74,7 @@ extension ClientCore {
 
     private func continueBalancerSearch() {
         let isNeeded = !isShutDown && links.contains { $0.attempt != nil && mayBeBehindBalancer($0) }
-        while isNeeded, balancer.takeDial() {
+        while isNeeded, balancer.reserveDial() {
             dialSpare(at: endpoints[0]) { [self] spare in
                 balancer.dialEnded(now: .now())
                 if let spare, let node = spare.node { adopt(spare, to: node) }

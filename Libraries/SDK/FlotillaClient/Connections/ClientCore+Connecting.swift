@@ -50,7 +50,7 @@ extension ClientCore {
 
     private func makeConnection(to address: NodeAddress) -> NodeConnection {
         NodeConnection(
-            number: takeConnectionNumber(), address: address, clientNumber: clientNumber,
+            number: allocateConnectionNumber(), address: address, clientNumber: clientNumber,
             welcomeTime: configuration.connectTimeout.timeAmount, delegate: self)
     }
 

@@ -152,7 +152,7 @@ extension ClientCore {
         guard !expired.isEmpty else { return }
         hasWaiterGivenUp = true
         // A waiter may belong to a pipeline that was made after the last `drain`.
-        add(submissions.takePipelines())
+        add(submissions.drainPipelines())
         for waiter in expired {
             switch waiter.sink {
             case .caller(let caller): caller.resume(.failure(error ?? refusal))

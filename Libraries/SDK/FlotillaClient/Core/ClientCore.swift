@@ -111,7 +111,7 @@ final class ClientCore {
             minimum: configuration.minimumBackOff.timeAmount, maximum: configuration.maximumBackOff.timeAmount)
     }
 
-    func takeConnectionNumber() -> Int {
+    func allocateConnectionNumber() -> Int {
         defer { nextConnectionNumber += 1 }
         return nextConnectionNumber
     }
@@ -152,13 +152,13 @@ final class ClientCore {
 
     /// Takes the submitted operations, and writes what can be written.
     func drain() {
-        var taken = submissions.take()
+        var taken = submissions.drain()
         add(taken.pipelines)
         let isLate = isShutDown && !taken.frames.isEmpty
         // The buffers are changed in place later. Moving them out one by one avoids a copy, which a second reference
         // would cause.
         for position in taken.frames.indices {
-            let buffer = taken.frames[position].takeBuffer()
+            let buffer = taken.frames[position].removeBuffer()
             enqueue(taken.frames[position], buffer)
         }
         if isLate { failEverything() }

@@ -27,8 +27,8 @@ struct ClientSession {
     /// How many more serials can be given out now.
     var room: Int { Int(Self.window - (next - lowestOpen)) }
 
-    /// Gives out the next serial. There must be room for it.
-    mutating func take() -> CommandPrefix.Session {
+    /// Allocates the next serial number. The session must be below its limit of open serial numbers.
+    mutating func allocateSerial() -> CommandPrefix.Session {
         precondition(room > 0, "a session gives out more serials than may be open")
         defer { next += 1 }
         return CommandPrefix.Session(id: id, serial: next, lowestOpenSerial: lowestOpen)

@@ -53,7 +53,7 @@ struct HeldMessages {
     }
 
     /// Assigns the next message to a consumer.
-    mutating func take(for consumer: UInt64) -> Queue.Delivery? {
+    mutating func assignNext(for consumer: UInt64) -> Queue.Delivery? {
         guard let delivery = waiting.popFirst() else { return nil }
         messages[delivery.id]?.place = .held(by: consumer)
         inHand += 1

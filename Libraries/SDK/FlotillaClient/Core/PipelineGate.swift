@@ -79,7 +79,7 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
             var admitted: [CheckedContinuation<Bool, Never>] = []
             while let submitter = state.submitters.first, state.hasRoom(submitter.bytes) {
                 state.submitters.removeFirst()
-                state.take(submitter.correlation, submitter.bytes)
+                state.reserve(submitter.correlation, submitter.bytes)
                 admitted.append(submitter.continuation)
             }
             return (admitted, state.endedConsumer())
@@ -177,11 +177,11 @@ extension PipelineGate.State {
     /// Reserves capacity if that is possible without waiting.
     fileprivate mutating func admit(_ correlation: UInt64, _ bytes: Int) -> Bool {
         guard !isClosed, submitters.isEmpty, hasRoom(bytes) else { return false }
-        take(correlation, bytes)
+        reserve(correlation, bytes)
         return true
     }
 
-    fileprivate mutating func take(_ correlation: UInt64, _ bytes: Int) {
+    fileprivate mutating func reserve(_ correlation: UInt64, _ bytes: Int) {
         precondition(openBytes[correlation] == nil, "correlation \(correlation) is open already")
         openBytes[correlation] = bytes
         totalBytes += bytes

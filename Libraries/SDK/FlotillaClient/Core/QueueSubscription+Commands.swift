@@ -40,7 +40,7 @@ extension QueueSubscription {
                 // Those who wait are told about the failure. The command is sent again as soon as the queue can be
                 // reached.
                 let isLast = (error as? FlotillaError)?.isWorthWaiting != true
-                let sendWaiters = takeSendWaiters(afterFailureOf: pending, isLast: isLast)
+                let sendWaiters = removeSendWaiters(afterFailureOf: pending, isLast: isLast)
                 for waiter in sendWaiters { waiter.resume(throwing: error) }
                 if isLast { return endIfUnused() }
                 // A back-off: only time has to pass. If the task is cancelled, the pause just ends early.
@@ -133,9 +133,9 @@ extension QueueSubscription {
         }
     }
 
-    /// - Parameter isLast: whether the command is not sent again, so that sending ends. It ends in the same step: whoever
-    ///   begins to wait later must start it again.
-    private func takeSendWaiters(
+    /// - Parameter isLast: whether the command will not be retried. If so, sending stops under the same lock, so a
+    ///   task that begins to wait later must restart sending.
+    private func removeSendWaiters(
         afterFailureOf pending: PendingCommand, isLast: Bool
     ) -> [CheckedContinuation<Void, any Error>] {
         state.withLock { state in

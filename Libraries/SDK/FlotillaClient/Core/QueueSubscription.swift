@@ -215,7 +215,7 @@ extension QueueSubscription.State {
     /// The next waiting consumer, with its message.
     fileprivate mutating func nextPair() -> (QueueSubscription.Waiter, Queue.Delivery)? {
         guard !isLeaving, let waiter = waiting.first, messages.hasNext, mayWorkOnMore(),
-            let delivery = messages.take(for: waiter.consumer)
+            let delivery = messages.assignNext(for: waiter.consumer)
         else { return nil }
         waiting.removeFirst()
         return (waiter, delivery)

@@ -25,7 +25,7 @@ final class SessionInbox: Sendable {
 
     private init(_ arrivals: AsyncStream<Void>.Continuation) { self.arrivals = arrivals }
 
-    /// Makes an inbox, and the stream that tells its reader when to call `take`. Without the stream there is no reader.
+    /// Makes an inbox, and the stream that tells its reader when to call `popFirst`. Without the stream there is no reader.
     static func make() -> (inbox: SessionInbox, arrivals: AsyncStream<Void>) {
         let (stream, arrivals) = AsyncStream.makeStream(
             of: Void.self, bufferingPolicy: .bufferingOldest(messagesMax + reportsMax))
@@ -38,8 +38,8 @@ final class SessionInbox: Sendable {
         return isKept ? .kept : .dropped
     }
 
-    /// The next message. There may be none although the stream had an element.
-    func take() -> RawSessionMessage? { waiting.withLock { $0.popFirst() } }
+    /// Removes and returns the next message. The inbox can be empty even after the stream has produced an element.
+    func popFirst() -> RawSessionMessage? { waiting.withLock { $0.popFirst() } }
 
     /// Ends the stream after the waiting messages.
     func finish() { arrivals.finish() }

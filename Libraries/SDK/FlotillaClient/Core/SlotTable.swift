@@ -11,7 +11,7 @@ struct SlotTable {
 
     /// Gives each operation of a submitted frame a slot.
     mutating func add(_ submitted: SubmittedFrame, as frame: OutFrame) {
-        let numbers = take(submitted.items.count)
+        let numbers = allocateSlots(submitted.items.count)
         slots.withUnsafeMutableBufferPointer { slots in
             var position = 0
             for run in submitted.runs {
@@ -30,7 +30,7 @@ struct SlotTable {
         frame.setSlots(numbers)
     }
 
-    private mutating func take(_ count: Int) -> [Int] {
+    private mutating func allocateSlots(_ count: Int) -> [Int] {
         openCount += count
         let reused = min(count, free.count)
         var numbers = Array(free.suffix(reused))
@@ -61,7 +61,7 @@ struct SlotTable {
                         UInt64(slots[number].generation) << 32 | UInt64(UInt32(truncatingIfNeeded: number))
                     item.storeBytes(of: correlation.littleEndian, toByteOffset: correlationOffset, as: UInt64.self)
                     if !isQuery, !slots[number].isSealed {
-                        slots[number].seal(item, in: session?.take(), of: session?.number ?? 0)
+                        slots[number].seal(item, in: session?.allocateSerial(), of: session?.number ?? 0)
                     }
                 }
             }

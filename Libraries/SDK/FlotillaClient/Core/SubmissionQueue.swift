@@ -30,7 +30,7 @@ final class SubmissionQueue: Sendable {
     typealias NewPipeline = (number: Int, deliver: PipelineRecord.Deliver)
 
     /// What the event loop takes at once.
-    struct Taken: Sendable {
+    struct Drained: Sendable {
         var frames: [SubmittedFrame]
         var pipelines: [NewPipeline]
         var isIdle: Bool
@@ -166,8 +166,8 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Takes all that was submitted since the last call.
-    func take() -> Taken {
+    /// Removes and returns everything that was submitted since the last call.
+    func drain() -> Drained {
         state.withLock { state in
             state.wakePending = false
             state.building.removeAll { $0.items.isEmpty }
@@ -180,20 +180,20 @@ final class SubmissionQueue: Sendable {
             }
             let pipelines = state.newPipelines
             state.newPipelines = []
-            return Taken(
+            return Drained(
                 frames: frames, pipelines: pipelines, isIdle: state.room.openCount == 0 && state.waiters.isEmpty)
         }
     }
 
-    /// Takes only the pipelines that were registered since the last call.
-    func takePipelines() -> [NewPipeline] {
+    /// Removes and returns only the pipelines that were registered since the last call.
+    func drainPipelines() -> [NewPipeline] {
         state.withLock { state in
             defer { state.newPipelines = [] }
             return state.newPipelines
         }
     }
 
-    /// Releases the room of ended operations, and accepts those that have waited longest. The caller must call `take`
+    /// Releases the room of ended operations, and accepts those that have waited longest. The caller must call `drain`
     /// afterwards: until then, submissions don't wake the event loop.
     func release(count: Int, bytes: Int) {
         state.withLock { state in
@@ -213,7 +213,7 @@ final class SubmissionQueue: Sendable {
     var hasContendingRoutes: Bool { state.withLock { !$0.waiters.isEmpty && $0.routes.count > 1 } }
 
     /// Lets routes with few open operations exceed the limits by about 3 %, so that a cluster that is flooded or has no
-    /// leader can't block the others. The caller must call `take` afterwards.
+    /// leader can't block the others. The caller must call `drain` afterwards.
     func admitWaitersOfSmallRoutes(open: [(route: Int, bytes: Int)]) {
         state.withLock { state in
             let byteLimit = min(state.room.byteLimit, .max / 2)
@@ -280,7 +280,7 @@ extension SubmissionQueue.State {
         if known < building.count, building[known].route == route, building[known].kind == kind { return known }
         positions[Self.place(route: route, kind: kind)] = building.count
         building.append(
-            SubmittedFrame(route: route, kind: kind, memory: takeSpare(), capacity: capacity, count: itemCapacity))
+            SubmittedFrame(route: route, kind: kind, memory: popSpareBuffer(), capacity: capacity, count: itemCapacity))
         return building.count - 1
     }
 
@@ -288,9 +288,9 @@ extension SubmissionQueue.State {
 
     private static func place(route: Int, kind: OperationKind) -> Int { route * kindCount + kind.rawValue }
 
-    /// Memory for a new frame. A buffer that is much larger than the latest frames is not used, since the frame would
-    /// keep it until its last operation has ended.
-    private mutating func takeSpare() -> ByteBuffer {
+    /// Returns a buffer for a new frame. A spare buffer that is much larger than recent frames is not reused, because a
+    /// frame retains its buffer until the frame's last operation has ended.
+    private mutating func popSpareBuffer() -> ByteBuffer {
         guard let length = spares.last?.capacity, length <= 4 * capacity else { return ByteBuffer() }
         spareBytes -= length
         return spares.removeLast()

@@ -104,7 +104,7 @@ struct SubmittedFrame: Sendable {
     }
 
     /// Moves the bytes out of the frame.
-    mutating func takeBuffer() -> ByteBuffer {
+    mutating func removeBuffer() -> ByteBuffer {
         var taken = ByteBuffer()
         swap(&taken, &buffer)
         return taken

@@ -29,8 +29,10 @@ package final class AsyncSemaphore: Sendable {
         self.loop = loop
     }
 
-    /// - Throws: `FlotillaError` with `timeout` if the turn does not come in time; the work has not begun then.
-    package nonisolated(nonsending) func take<Value>(
+    /// Waits for a permit, runs `work`, and releases the permit.
+    ///
+    /// - Throws: `FlotillaError` with `timeout` if no permit becomes available in time. In that case `work` has not run.
+    package nonisolated(nonsending) func withPermit<Value>(
         within time: Duration? = nil, _ work: nonisolated(nonsending) () async throws -> Value
     ) async throws -> Value {
         let now = loop.now

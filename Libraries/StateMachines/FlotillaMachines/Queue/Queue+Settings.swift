@@ -44,7 +44,7 @@ extension Queue {
             (self.deliveriesMax, self.messagesMax, self.bytesMax) = (deliveriesMax, messagesMax, bytesMax)
         }
 
-        mutating func take(_ changes: LimitChanges) {
+        mutating func apply(_ changes: LimitChanges) {
             deliveriesMax = changes.deliveriesMax ?? deliveriesMax
             messagesMax = changes.messagesMax ?? messagesMax
             bytesMax = changes.bytesMax ?? bytesMax
@@ -88,7 +88,7 @@ extension Queue {
             }
         }
 
-        mutating func take(_ changes: LimitChanges) {
+        mutating func apply(_ changes: LimitChanges) {
             deliveriesMax = changes.deliveriesMax ?? deliveriesMax
             messagesMax = changes.messagesMax ?? messagesMax
             bytesMax = changes.bytesMax ?? bytesMax

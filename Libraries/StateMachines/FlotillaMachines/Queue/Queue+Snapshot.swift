@@ -123,7 +123,7 @@ extension Queue {
         for (key, number) in known { remember(key, number) }
         guard version > 0 else { return }
         changes = try LimitChanges(from: &reader)
-        settings.take(changes)
+        settings.apply(changes)
     }
 
     private struct Restored {

@@ -153,8 +153,8 @@ public struct Queue: StateMachine {
         case .revive(let ids): return .done(count: ids.count { revive($0) })
         case .drop(let ids): return .done(count: ids.count { drop($0) })
         case .changeLimits(let limits):
-            changes.take(limits)
-            settings.take(limits)
+            changes.apply(limits)
+            settings.apply(limits)
             return .done(count: 1)
         }
     }

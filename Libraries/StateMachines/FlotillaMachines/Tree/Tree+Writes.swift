@@ -1,6 +1,6 @@
 /// Puts and deletions. Changes accumulate in the next revision until `finishRevision` completes that revision.
 extension Tree {
-    private mutating func takePosition() -> Position {
+    private mutating func allocatePosition() -> Position {
         defer { changeCount += 1 }
         return Position(revision: revision + 1, place: changeCount)
     }
@@ -9,7 +9,7 @@ extension Tree {
     ///
     /// - Parameter kept: The existing record, which supplies the value or lifetime if the put omits either.
     mutating func store(_ put: Put, keeping kept: TreeRecord?) {
-        var header = TreeRecord.Header(.lasting, at: takePosition())
+        var header = TreeRecord.Header(.lasting, at: allocatePosition())
         var owner: [UInt8] = []
         switch put.lifetime {
         case .forever?: break
@@ -34,7 +34,7 @@ extension Tree {
 
     /// Deletes a key, which must exist.
     mutating func remove(_ key: Key, as reason: TreeRecord.Kind) {
-        var header = TreeRecord.Header(reason, at: takePosition())
+        var header = TreeRecord.Header(reason, at: allocatePosition())
         records.add(key) { old in
             header.follow(old)
             return TreeRecord(header, key: key)

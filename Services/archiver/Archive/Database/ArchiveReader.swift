@@ -21,11 +21,11 @@ struct ArchiveReader {
         while let chunk = try database.chunk(position, of: snapshot) {
             let bytes = try chunk.bytes("\(snapshot.label): piece \(position)")
             switch chunk.kind {
-            case .file: try check.take(file: bytes)
-            case .entries: try check.take(entries: bytes)
+            case .file: try check.verify(file: bytes)
+            case .entries: try check.verify(entries: bytes)
             }
             try await body(chunk.kind, bytes, &check)
-            _ = check.takePieces()
+            _ = check.drainPieces()
             position += 1
         }
         let metadata = try check.finish()

@@ -117,7 +117,7 @@ struct Archiver: Service {
             group.addTask { try await limitSize() }
             while true {
                 do {
-                    let survey = try await FleetSurvey.take(
+                    let survey = try await FleetSurvey.conduct(
                         with: client, of: configuration.clusters, known: fleet.undeleted, previous: fleet.mark)
                     for cluster in try await fleet.update(with: survey) {
                         let follower = follower(of: cluster, client, limiters)

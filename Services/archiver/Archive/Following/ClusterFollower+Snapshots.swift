@@ -153,7 +153,7 @@ extension ClusterFollower {
         let pull = SnapshotPull(
             client: client, server: server, cluster: cluster.name, level: configuration.level,
             spoolDirectory: ArchiveDatabase.directory(of: configuration.database))
-        try await limiters[server.id.node].take {
+        try await limiters[server.id.node].withPermit {
             try Task.checkCancellation()
             let (snapshot, spool) = try await pull.run(including: goal)
             // Another archiver may have been faster.

@@ -19,14 +19,14 @@ struct FleetSurvey: Sendable {
     /// The known clusters that are gone, and whose deletion a node confirms. Absence alone may be a loss.
     var deleted: [ClusterID] = []
 
-    /// Asks the nodes.
+    /// Queries the nodes for their clusters.
     ///
     /// - Parameters:
     ///   - names: the clusters that matter; `nil` for all.
     ///   - known: the clusters that were found before, and are not known to be deleted.
     ///   - previous: returns the previous survey's mark for a cluster.
     /// - Throws: `FlotillaError` if no node answers.
-    static func take(
+    static func conduct(
         with client: FlotillaClient, of names: Set<ClusterName>?, known: [ClusterView],
         previous: (ClusterID) -> LogMark?
     ) async throws -> FleetSurvey {

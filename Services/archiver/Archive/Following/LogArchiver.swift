@@ -48,7 +48,7 @@ struct LogArchiver {
             noteRead(gathered.last)
             func next() async throws -> Stage { try await step(from: server, stage, &gathered, after: start, archived) }
             do throws(any Error) {
-                stage = try await stage == .level ? next() : catchingUp.take(next)
+                stage = try await stage == .level ? next() : catchingUp.withPermit(next)
             } catch let error as FlotillaError {
                 stage = .ended(.lost(error))
             }

@@ -66,14 +66,14 @@ struct SnapshotPull {
             offset += UInt64(bytes.readableBytes)
             let current = bytes
             guard offset < length else {
-                try check.take(file: current)
+                try check.verify(file: current)
                 for piece in cutter.add(current) { try spool.append(Chunk(.file, piece, level: level)) }
                 break
             }
             // Fetch the next part while this one is processed.
             let place = SnapshotPosition.file(offset: offset)
             async let next = part(name, at: place)
-            try check.take(file: current)
+            try check.verify(file: current)
             for piece in cutter.add(current) { try spool.append(Chunk(.file, piece, level: level)) }
             guard case .file(let more, length) = try await next.content, more.readableBytes > 0 else {
                 throw FlotillaError(.unreachable, "\(server.id) does not give snapshot \(name) any more")
@@ -90,12 +90,12 @@ struct SnapshotPull {
         while true {
             let last = try Self.lastEntry(of: current.bytes)
             guard current.more else {
-                try check.take(entries: current.bytes)
+                try check.verify(entries: current.bytes)
                 for piece in cutter.add(current.bytes) { try spool.append(Chunk(.entries, piece, level: level)) }
                 break
             }
             async let next = entries(name, after: last)
-            try check.take(entries: current.bytes)
+            try check.verify(entries: current.bytes)
             for piece in cutter.add(current.bytes) { try spool.append(Chunk(.entries, piece, level: level)) }
             current = try await next
         }

@@ -236,7 +236,7 @@ struct Restoration {
         _ = try await source.readSnapshot { content, check in
             switch content {
             case .file:
-                try upload.take(check.takePieces(), check: check)
+                try upload.append(check.drainPieces(), check: check)
                 while let part = upload.part(of: Self.partBytes) { try await send(part, to: place, &upload) }
             case .entries(let bytes, let more):
                 try await send(upload.entries(bytes, more: more), to: place, &upload)

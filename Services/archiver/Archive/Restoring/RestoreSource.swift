@@ -112,9 +112,9 @@ struct DiscardedSource: RestoreSource {
             let bytes = try await server.bytes(of: file, at: offset)
             guard bytes.readableBytes > 0 else { throw ArchiveError(.damaged, "\(file.path) is truncated") }
             offset += UInt64(bytes.readableBytes)
-            try check.take(file: bytes)
+            try check.verify(file: bytes)
             try await body(.file(bytes: bytes, length: file.bytes), &check)
-            _ = check.takePieces()
+            _ = check.drainPieces()
         }
         var rest = try await server.liveIndexes(of: file).ascending[...]
         while !rest.isEmpty {
@@ -127,7 +127,7 @@ struct DiscardedSource: RestoreSource {
                 entries.writeImmutableBuffer(entry)
                 rest.removeFirst()
             }
-            try check.take(entries: entries)
+            try check.verify(entries: entries)
             try await body(.entries(entries, more: !rest.isEmpty), &check)
         }
         return (try check.finish(), check.state)

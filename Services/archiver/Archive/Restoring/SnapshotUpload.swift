@@ -36,10 +36,10 @@ struct SnapshotUpload {
         bytes = encoder.start
     }
 
-    /// Takes the next pieces of the archived snapshot's file.
+    /// Appends the next pieces of the archived snapshot's file.
     ///
     /// - Parameter check: the verifier that produced the pieces. It knows the file's length without the metadata.
-    mutating func take(_ pieces: [SnapshotPiece], check: SnapshotVerifier) throws {
+    mutating func append(_ pieces: [SnapshotPiece], check: SnapshotVerifier) throws {
         for piece in pieces { bytes.writeImmutableBuffer(try encoder.block(piece)) }
         length = UInt64(encoder.start.readableBytes) + check.bytesAfterMetadata
         guard check.isFileWhole, !hasEnded else { return }

@@ -18,7 +18,7 @@ struct SnapshotDigest {
         var check = SnapshotVerifier(length: length, label: "the snapshot of \(server.id)")
         var offset: UInt64 = 0
         while case .file(let bytes, _) = part.content, bytes.readableBytes > 0 {
-            try check.take(file: bytes)
+            try check.verify(file: bytes)
             offset += UInt64(bytes.readableBytes)
             guard offset < length else { break }
             part = try await self.part(name, at: .file(offset: offset))
@@ -26,7 +26,7 @@ struct SnapshotDigest {
         while check.wantsEntries {
             let next = try await self.part(name, at: .entries(after: check.lastEntry))
             guard case .entries(let bytes, _) = next.content, bytes.readableBytes > 0 else { break }
-            try check.take(entries: bytes)
+            try check.verify(entries: bytes)
         }
         _ = try check.finish()
         return check.state

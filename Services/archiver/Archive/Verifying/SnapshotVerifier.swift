@@ -17,7 +17,7 @@ struct SnapshotVerifier {
 
     /// The snapshot's metadata, once it has been read.
     var metadata: SnapshotMetadata? { decoder.metadata }
-    /// The pieces decoded since the last `takePieces`.
+    /// The pieces decoded since the last `drainPieces`.
     private(set) var pieces: [SnapshotPiece] = []
     /// Whether the whole file has been read and verified.
     private(set) var isFileWhole = false
@@ -36,7 +36,7 @@ struct SnapshotVerifier {
     /// - Parameters:
     ///   - length: of the file.
     ///   - label: the snapshot's name in error messages.
-    ///   - keepsPieces: whether to keep the decoded pieces for `takePieces`.
+    ///   - keepsPieces: whether to keep the decoded pieces for `drainPieces`.
     init(length: UInt64, label: String, keepsPieces: Bool = false) {
         decoder = SnapshotDecoder(length: length)
         self.label = label
@@ -54,10 +54,10 @@ struct SnapshotVerifier {
     /// How long the file is without its header and metadata, once these have come.
     var bytesAfterMetadata: UInt64 { length - min(length, decoder.blocksStart) }
 
-    /// Takes the next bytes of the file.
+    /// Verifies the next bytes of the file.
     ///
     /// - Throws: `ArchiveError` with `damaged`.
-    mutating func take(file bytes: ByteBuffer) throws(ArchiveError) {
+    mutating func verify(file bytes: ByteBuffer) throws(ArchiveError) {
         checksum = Zlib.checksum(bytes, continuing: checksum)
         decoder.append(bytes)
         do throws(StorageError) {
@@ -78,10 +78,10 @@ struct SnapshotVerifier {
         } catch { throw ArchiveError(.damaged, "\(label): \(error.message)") }
     }
 
-    /// Takes the next entries, which must be whole.
+    /// Verifies the next entries, which must be complete.
     ///
     /// - Throws: `ArchiveError` with `damaged`.
-    mutating func take(entries bytes: ByteBuffer) throws(ArchiveError) {
+    mutating func verify(entries bytes: ByteBuffer) throws(ArchiveError) {
         guard isFileWhole else { throw ArchiveError(.damaged, "\(label): entries before the end of its file") }
         checksum = Zlib.checksum(bytes, continuing: checksum)
         state.entriesChecksum = Zlib.checksum(bytes, continuing: state.entriesChecksum)
@@ -96,7 +96,7 @@ struct SnapshotVerifier {
     }
 
     /// Removes and returns the pieces decoded since the last call.
-    mutating func takePieces() -> [SnapshotPiece] {
+    mutating func drainPieces() -> [SnapshotPiece] {
         defer { pieces = [] }
         return pieces
     }

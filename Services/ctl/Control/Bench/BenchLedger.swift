@@ -31,7 +31,7 @@ struct BenchLedger {
     }
 
     /// Removes and returns the correlations whose next operation is due.
-    mutating func takeDue(_ now: NIODeadline) -> [UInt64] {
+    mutating func removeDue(_ now: NIODeadline) -> [UInt64] {
         guard now < window.upperBound else { return [] }
         let due = min(ready.count, pace?.due(by: now) ?? ready.count)
         let taken = Array(ready[..<due])
@@ -41,7 +41,7 @@ struct BenchLedger {
 
     /// Records that the first `accepted` of the due operations were submitted. The others will be tried again.
     mutating func submitted(_ accepted: Int, of due: [UInt64], _ now: NIODeadline) {
-        for correlation in due[..<accepted] { starts[Int(correlation)] = pace?.take() ?? now }
+        for correlation in due[..<accepted] { starts[Int(correlation)] = pace?.advance() ?? now }
         open += accepted
         if accepted < due.count { ready.insert(contentsOf: due[accepted...], at: 0) }
     }

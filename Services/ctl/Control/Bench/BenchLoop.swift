@@ -64,7 +64,7 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
         let done = state.withLock { state in
             state.work.review(batch, now, in: &state.ledger)
             state.submitReady(now)
-            return state.takeDone(now)
+            return state.removeWaiterIfDone(now)
         }
         done?.resume()
     }
@@ -81,7 +81,7 @@ final class BenchLoop<Work: BenchWork>: BenchLane {
             let isOver = state.withLock { $0.ledger.window.upperBound <= now }
             let done = state.withLock { state in
                 state.submitReady(now)
-                return state.takeDone(now)
+                return state.removeWaiterIfDone(now)
             }
             done?.resume()
             if !isOver { tick(after: now) }
@@ -93,7 +93,7 @@ extension BenchLoop.State {
     /// Submits the next operation for each that has ended, as far as there is room.
     fileprivate mutating func submitReady(_ now: NIODeadline) {
         guard !pipelines.isEmpty else { return }
-        let due = ledger.takeDue(now)
+        let due = ledger.removeDue(now)
         var accepted = 0
         do throws(FlotillaError) {
             while accepted < due.count {
@@ -118,8 +118,8 @@ extension BenchLoop.State {
 
     private func place(of correlation: UInt64) -> Int { Int(correlation) % pipelines.count }
 
-    /// Removes and returns the continuation that waits for the end of the run; `nil` while the run goes on.
-    fileprivate mutating func takeDone(_ now: NIODeadline) -> CheckedContinuation<Void, Never>? {
+    /// Removes and returns the continuation that waits for the end of the run. Returns `nil` until the run has ended.
+    fileprivate mutating func removeWaiterIfDone(_ now: NIODeadline) -> CheckedContinuation<Void, Never>? {
         guard ledger.isOver(now) else { return nil }
         defer { done = nil }
         return done

@@ -23,8 +23,8 @@ struct BenchPace: Sendable {
         return max(0, Int(Double((now - began).nanoseconds) * rate / 1e9) + 1 - taken)
     }
 
-    /// Takes the next operation; returns when it is, or was, due.
-    mutating func take() -> NIODeadline {
+    /// Advances the schedule by one operation, and returns the time at which that operation is due.
+    mutating func advance() -> NIODeadline {
         defer { taken += 1 }
         return time(of: taken)
     }

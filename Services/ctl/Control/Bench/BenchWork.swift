@@ -89,7 +89,7 @@ struct KeyValueWork: BenchWork {
         next = (next + correlations.count) % keys.count
         let count = keys.count
         // Queries and commands take different paths, so they are submitted separately.
-        let reads = takeReads(of: correlations.count)
+        let reads = scheduleReads(of: correlations.count)
         let queries = (0..<reads).lazy.map { [keys] position in
             (query: KeyValue.Query.get(keys[(first + position) % count]), correlation: correlations[position])
         }
@@ -102,9 +102,9 @@ struct KeyValueWork: BenchWork {
         return accepted + (try pipeline.submit(contentsOf: commands))
     }
 
-    /// Returns how many of the next `count` operations are reads. In the mix `mixed` that is every other one, even if
-    /// they are submitted one at a time.
-    private mutating func takeReads(of count: Int) -> Int {
+    /// Returns how many of the next `count` operations are reads. With `mixed`, every second operation is a read, even
+    /// if the operations are submitted individually.
+    private mutating func scheduleReads(of count: Int) -> Int {
         switch plan.mix {
         case .get: return count
         case .put, .command: return 0

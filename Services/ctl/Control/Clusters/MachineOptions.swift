@@ -24,17 +24,17 @@ struct MachineOptions: ParsableArguments {
     func configuration() throws -> ByteBuffer {
         guard !settings.isEmpty else { return ByteBuffer() }
         switch machine {
-        case Queue.registryName: return try encoded(Queue.Settings(), Self.take)
-        case Tree.registryName: return try encoded(Tree.Settings(), Self.take)
+        case Queue.registryName: return try encoded(Queue.Settings(), Self.apply)
+        case Tree.registryName: return try encoded(Tree.Settings(), Self.apply)
         default: throw ValidationError("--set applies only to a queue or a tree, not to the state machine '\(machine)'")
         }
     }
 
     private func encoded<Settings: WireCodable>(
-        _ defaults: Settings, _ take: (String, inout Settings) throws -> Void
+        _ defaults: Settings, _ apply: (String, inout Settings) throws -> Void
     ) throws -> ByteBuffer {
         var chosen = defaults
-        for setting in settings { try take(setting, &chosen) }
+        for setting in settings { try apply(setting, &chosen) }
         guard Set(settings.map { $0.prefix { $0 != "=" } }).count == Set(settings).count else {
             throw ValidationError("--set gives one setting two values")
         }
@@ -45,7 +45,7 @@ struct MachineOptions: ParsableArguments {
         return buffer
     }
 
-    private static func take(_ setting: String, _ tree: inout Tree.Settings) throws {
+    private static func apply(_ setting: String, _ tree: inout Tree.Settings) throws {
         let parts = setting.split(separator: "=", maxSplits: 1)
         guard parts.count == 2, let number = Int(parts[1]) else {
             throw ValidationError("--set '\(setting)' must have the form name=number")
@@ -62,7 +62,7 @@ struct MachineOptions: ParsableArguments {
         }
     }
 
-    private static func take(_ setting: String, _ queue: inout Queue.Settings) throws {
+    private static func apply(_ setting: String, _ queue: inout Queue.Settings) throws {
         let parts = setting.split(separator: "=", maxSplits: 1)
         guard parts.count == 2, let number = Int(parts[1]), number > 0 else {
             throw ValidationError("--set '\(setting)' must have the form name=number, with a number above 0")

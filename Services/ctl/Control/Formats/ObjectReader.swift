@@ -19,7 +19,7 @@ struct ObjectReader: RecordParser {
     mutating func read(_ text: [UInt8], isLast: Bool, into records: inout [FileRecord]) throws(FileFinding) {
         for byte in text {
             let line = lines.line
-            lines.take(byte)
+            lines.scan(byte)
             if depth > 0 {
                 object.append(byte)
                 try follow(byte, line)

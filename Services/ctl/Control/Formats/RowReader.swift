@@ -58,7 +58,7 @@ struct RowReader: Sendable {
     mutating func read(_ text: [UInt8], isLast: Bool, into rows: inout [TableRow]) throws(FileFinding) {
         for byte in text {
             let line = lines.line
-            lines.take(byte)
+            lines.scan(byte)
             let endsReturn = isAfterReturn && byte == .lineFeed
             isAfterReturn = byte == .carriageReturn && place != .inQuotes
             if endsReturn { continue }
@@ -70,7 +70,7 @@ struct RowReader: Sendable {
             } else if byte == .lineFeed || byte == .carriageReturn {
                 endRow(into: &rows)
             } else {
-                try take(byte, line)
+                try parseByte(byte, line)
             }
         }
         guard isLast else { return }
@@ -80,7 +80,7 @@ struct RowReader: Sendable {
         if row != nil { endRow(into: &rows) }
     }
 
-    private mutating func take(_ byte: UInt8, _ line: Int) throws(FileFinding) {
+    private mutating func parseByte(_ byte: UInt8, _ line: Int) throws(FileFinding) {
         switch (place, byte) {
         case (.before, .quote):
             place = .inQuotes

@@ -22,7 +22,7 @@ struct StreamReader: RecordParser {
         start += piece
         guard isLast || piece.contains(.lineFeed) else { return try check(start.count, since: 1) }
         var survey = FileSurvey()
-        survey.take(isLast ? start : wholeLines)
+        survey.scan(isLast ? start : wholeLines)
         reader = try survey.reader(nil, fileName: "-")
         try reader?.read(start, isLast: isLast, into: &records)
         start = []

@@ -121,7 +121,7 @@ struct TableSample {
             }
             layout.notes.add(line: above.line, "everything above line \(row.line) is skipped as a title")
         }
-        try layout.take(namesOf: row)
+        try layout.assignColumns(from: row)
         return layout
     }
 }
@@ -129,7 +129,7 @@ struct TableSample {
 extension TableLayout {
     private static let usedNames = ["key", "value", "escaped"]
 
-    fileprivate mutating func take(namesOf row: TableRow) throws(FileFinding) {
+    fileprivate mutating func assignColumns(from row: TableRow) throws(FileFinding) {
         names = row.names
         for name in Self.usedNames where names.count(where: { $0 == name }) > 1 {
             throw FileFinding(line: row.line, "has two columns '\(name)'; rename one of them")

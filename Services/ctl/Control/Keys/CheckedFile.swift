@@ -22,7 +22,7 @@ struct CheckedFile: RecordSource {
         defer { progress.clear() }
         var survey = FileSurvey()
         try await input.forEachPiece { piece, _ in
-            survey.take(piece)
+            survey.scan(piece)
             progress.show("reading the file")
         }
         reader = try survey.reader(format, fileName: name)

@@ -27,12 +27,12 @@ struct Importer<Store: KeyStore>: Sendable {
                 ledger.endOfFile()
                 if ledger.isDone { pipeline.finish() }
             }
-            await take(pipeline, again)
+            await receiveResults(pipeline, again)
             again.finish()
         }
     }
 
-    private func take(
+    private func receiveResults(
         _ pipeline: AsyncPipeline<Store.Machine>, _ again: AsyncStream<UInt64>.Continuation
     ) async {
         var progress = Progress(errors)

@@ -23,7 +23,7 @@ extension Call {
     /// Requests that arrive together are one command.
     func keepAlive(_ stream: RequestStream, send: Method.Send) async throws {
         while await stream.signal.wait() {
-            let (requests, isLast) = stream.take()
+            let (requests, isLast) = stream.popBatch()
             let ids = try requests.map { try LeaseID(request: $0).id }
             if !ids.isEmpty {
                 let reply = try await process(.keepAlive(ids.map(Tree.Lease.init(id:))))

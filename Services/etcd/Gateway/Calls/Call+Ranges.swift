@@ -22,7 +22,7 @@ extension Call {
         func answer() async throws -> ByteBuffer {
             do { return try await collect(read, mayBeStale: mayBeStale, header, hasTurn: false) } catch is NeedsTurn {
                 // It starts again, so that it holds no page while it waits.
-                return try await link.longRanges.take {
+                return try await link.longRanges.withPermit {
                     try await collect(read, mayBeStale: mayBeStale, header, hasTurn: true)
                 }
             }

@@ -29,8 +29,8 @@ final class RequestStream: Sendable {
         signal.raise()
     }
 
-    /// Takes the oldest requests. The signal is raised again if more are waiting.
-    func take() -> (requests: [Encoded], isLast: Bool) {
+    /// Removes and returns the oldest requests. The signal is raised again if more requests are waiting.
+    func popBatch() -> (requests: [Encoded], isLast: Bool) {
         let (requests, hasMore, isFinished) = state.withLock { state in
             let requests = Array(state.waiting.prefix(1_000))
             state.waiting.removeFirst(requests.count)
@@ -44,7 +44,7 @@ final class RequestStream: Sendable {
     /// Waits for the request of a call in which only the answers are a stream.
     func only() async throws -> Encoded {
         while await signal.wait() {
-            let (requests, isLast) = take()
+            let (requests, isLast) = popBatch()
             guard requests.count <= 1 else { throw EtcdError(.invalidArgument, "the call takes only one request") }
             if let request = requests.first { return request }
             if isLast { throw EtcdError.noRequest }

@@ -25,7 +25,7 @@ struct HTTP2Writer {
 
     var byteCount: Int { partBytes + tail.readableBytes }
 
-    mutating func take() -> [Part] {
+    mutating func drain() -> [Part] {
         seal()
         partBytes = 0
         return exchange(&parts, with: [])

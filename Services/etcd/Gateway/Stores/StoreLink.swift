@@ -66,7 +66,7 @@ final class StoreLink: Sendable {
     /// - Throws: also the tree's refusal.
     func process(_ command: Tree.Command) async throws -> Tree.Reply {
         try accept(
-            await (command.mayScan ? scans : nil).take(within: RequestLimits.time) {
+            await (command.mayScan ? scans : nil).withPermit(within: RequestLimits.time) {
                 await StoreRequest(command, to: self).outcome()
             })
     }
@@ -80,11 +80,12 @@ final class StoreLink: Sendable {
     ) async throws -> Answer {
         let mayScan = query.mayScan
         if mayBeStale,
-            let local = try await (mayScan ? staleScans : nil).take(within: timeout, { await askAnyMember(query) })
+            let local = try await (mayScan ? staleScans : nil).withPermit(
+                within: timeout, { await askAnyMember(query) })
         {
             return try note(local)
         }
-        let result = try await (mayScan ? scans : nil).take(within: timeout) {
+        let result = try await (mayScan ? scans : nil).withPermit(within: timeout) {
             count?.send(to: self)
             defer { count?.cancel() }
             return try await StoreRequest(query, to: self, timeout: timeout).outcome().get()
@@ -95,7 +96,7 @@ final class StoreLink: Sendable {
     /// Reads at a revision that this gateway has seen. The past is the same everywhere, so the leader need not confirm that it leads.
     func readPast(_ read: Tree.Read) async throws -> Answer {
         let entry = AppliedEntry(index: seen.withLock { $0.index })
-        let result = try await scans.take(within: Duration(RequestLimits.time)) {
+        let result = try await scans.withPermit(within: Duration(RequestLimits.time)) {
             try await StoreRequest(.page(read), to: self, .leader, after: entry).outcome().get()
         }
         return try note(Answer(result))
@@ -140,9 +141,10 @@ final class StoreLink: Sendable {
 }
 
 extension AsyncSemaphore? {
-    /// Without turns, the work runs at once.
-    fileprivate func take<Value>(within time: TimeAmount, _ work: () async throws -> Value) async throws -> Value {
+    /// Runs `work` with a permit of the semaphore, or immediately if there is no semaphore.
+    fileprivate func withPermit<Value>(within time: TimeAmount, _ work: () async throws -> Value) async throws -> Value
+    {
         guard let semaphore = self else { return try await work() }
-        return try await semaphore.take(within: Duration(time), work)
+        return try await semaphore.withPermit(within: Duration(time), work)
     }
 }

@@ -314,7 +314,7 @@ final class GRPCConnection: ChannelInboundHandler {
         if streams.open.isEmpty { stop.noteNoCalls(&streams.writer) }
         // Each buffer takes at least 256 bytes.
         if streams.isSocketFull, streams.writer.byteCount > 0 { unreadBytes += max(256, streams.writer.byteCount) }
-        for (bytes, owner) in streams.writer.take() {
+        for (bytes, owner) in streams.writer.drain() {
             let written = owner == nil ? nil : loop.makePromise(of: Void.self)
             written?.futureResult.assumeIsolated().whenComplete { _ in withExtendedLifetime(owner) {} }
             context.write(wrapOutboundOut(bytes), promise: written)

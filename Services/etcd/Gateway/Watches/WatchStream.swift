@@ -61,7 +61,7 @@ final class WatchStream {
         defer { meter.watches.subtract(watches.count, ordering: .relaxed) }
         defer { noticeTimer?.cancel() }
         while await requests.signal.wait() {
-            try await handle(requests.take().requests.map { try WatchRequest(request: $0) })
+            try await handle(requests.popBatch().requests.map { try WatchRequest(request: $0) })
             for id in news.ready.withLock({ exchange(&$0, with: []) }) {
                 try await advance(id)
                 if unsentBytes >= Self.batchBytes { try await flush() }
@@ -98,7 +98,7 @@ final class WatchStream {
                 ($0.created, $0.canceled, $0.cancelReason) = (true, true, reason)
             }
         }
-        let id = request.watchID == 0 ? takeID() : request.watchID
+        let id = request.watchID == 0 ? allocateID() : request.watchID
         try answer(id, at: origin.revision) { $0.created = true }
         let first =
             request.startRevision == 0 ? origin.revision + 1 : min(request.startRevision, 2 * Tree.Limits.revision)
@@ -128,7 +128,7 @@ final class WatchStream {
         return nil
     }
 
-    private func takeID() -> Int64 {
+    private func allocateID() -> Int64 {
         while watches[nextID] != nil { nextID += 1 }
         defer { nextID += 1 }
         return nextID
@@ -167,7 +167,7 @@ final class WatchStream {
             }
             try deliver(page, to: watch)
             if watch.events.waitingBytes > Self.batchBytes {
-                try await call.link.longRevisions.take {
+                try await call.link.longRevisions.withPermit {
                     let revision = page.next.revision
                     while page.wholeRevision < revision, call.caller.backlog.hasRoom {
                         let request = Tree.ChangeRequest(from: page.next, in: [watch.range])

@@ -17,13 +17,13 @@ extension Tree {
 extension Tree.BorrowedItem {
     /// Decodes an encoded `Tree.Item` without copying its bytes, and advances `rest` past the item.
     init(from rest: inout UnsafeRawBufferPointer) throws(WireError) {
-        (key, value) = try (rest.takeBlock(), rest.takeBlock())
-        (version, createRevision, revision) = try (rest.takeInteger(), rest.takeInteger(), rest.takeInteger())
-        switch try rest.takeInteger() as UInt8 {
+        (key, value) = try (rest.readBlock(), rest.readBlock())
+        (version, createRevision, revision) = try (rest.readInteger(), rest.readInteger(), rest.readInteger())
+        switch try rest.readInteger() as UInt8 {
         case 0: break
-        case 1: leaseID = try rest.takeInteger()
-        case 2: _ = try rest.takeInteger() as Int64
-        case 3: _ = try rest.takeBlock()
+        case 1: leaseID = try rest.readInteger()
+        case 2: _ = try rest.readInteger() as Int64
+        case 3: _ = try rest.readBlock()
         case let tag: throw WireError(unknown: Tree.Lifetime.self, tag)
         }
     }
@@ -44,16 +44,16 @@ extension Tree.Item {
 }
 
 extension UnsafeRawBufferPointer {
-    private mutating func take(_ length: Int) throws(WireError) -> Self {
+    private mutating func readBytes(_ length: Int) throws(WireError) -> Self {
         guard length <= count else { throw WireError(.truncated, "an item of a page is cut off") }
         let taken = Self(rebasing: self[..<length])
         self = Self(rebasing: self[length...])
         return taken
     }
 
-    fileprivate mutating func takeInteger<Number: FixedWidthInteger & BitwiseCopyable>() throws(WireError) -> Number {
-        Number(littleEndian: try take(MemoryLayout<Number>.size).loadUnaligned(as: Number.self))
+    fileprivate mutating func readInteger<Number: FixedWidthInteger & BitwiseCopyable>() throws(WireError) -> Number {
+        Number(littleEndian: try readBytes(MemoryLayout<Number>.size).loadUnaligned(as: Number.self))
     }
 
-    fileprivate mutating func takeBlock() throws(WireError) -> Self { try take(Int(takeInteger() as UInt32)) }
+    fileprivate mutating func readBlock() throws(WireError) -> Self { try readBytes(Int(readInteger() as UInt32)) }
 }
