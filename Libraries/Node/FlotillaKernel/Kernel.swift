@@ -44,7 +44,8 @@ import NIOCore
 /// - `Peers`: other nodes, and whether they are up
 /// - `Fleet`: the roster of all nodes, their marks and format levels
 /// - `Names`, `Catalogue`: which cluster has a name, by the nodes and by the catalogue
-/// - `Unfounded`: the rules of a fleet that has no catalogue yet
+/// - `Compatibility`: what each release, format level and founding state permits
+/// - `Unfounded`: the procedures of a fleet that has no catalogue yet
 /// - `Healing`, `Leadership`: members and leaders that move by themselves
 /// - `Readiness`: whether this node does its part
 /// - `Servers`: the servers of this node, recovered, stopped or lost
@@ -196,7 +197,6 @@ public final class Kernel {
     var inquiries = NameInquiries()
     /// Until when clients are refused, because another disk is up under this node's name.
     var shutOutUntil: Instant?
-    var founding: NodeAdmission.Founding
     var foundingWaiters = WaitList<(Kernel) -> Void>()
     var messagesToSelf: [HealingMessage] = []
 
@@ -368,11 +368,11 @@ public final class Kernel {
             Tombstones.Limits(
                 all: configuration.deletionsMax, least: configuration.deletionsMin, time: configuration.deletionMemory))
         sweep = Sweep(now: now)
-        rosterBook = RosterBook(recovered.roster ?? Roster())
+        let foundingDelay = configuration.awaitsFleet ? configuration.redialDelay.upperBound * 2 : .zero
+        rosterBook = RosterBook(
+            recovered.roster ?? Roster(), founding: FoundingState(waitingFor: foundingDelay, now: now))
         configuredPeers = seeds.map(\.name).filter { $0 != identity.name }
         startedAt = now
-        founding = NodeAdmission.Founding(
-            after: configuration.awaitsFleet ? configuration.redialDelay.upperBound * 2 : .zero, now: now)
         registrar = Registrar(incarnation: identity.incarnation, now: now)
         nextCensus = now
         fleetWatch = FleetWatch(stableAfter: configuration.stableAfter, deadAfter: configuration.replaceAfter)

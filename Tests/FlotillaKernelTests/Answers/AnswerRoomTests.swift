@@ -60,7 +60,9 @@ import Testing
     @Test(arguments: [false, true])
     func `the queries of a frame are answered from one state, unless the client does without that`(areSeparate: Bool) {
         let client = stalledClient(asking: 5)
-        if areSeparate { client.link.flatMap { kernel.links[$0] }?.features = Hello.separateQueriesFeature }
+        if areSeparate {
+            client.link.flatMap { kernel.links[$0] }?.features = Features(announced: Hello.separateQueriesFeature)
+        }
         fleet.client(of: fleet[1]).put(ofBytes: 1, to: busy.uid)
         fleet.setStalled(false, client.link, of: fleet[1])
         let indexes = client.results.values.map(\.index.rawValue).sorted()

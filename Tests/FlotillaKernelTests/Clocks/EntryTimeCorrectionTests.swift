@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
@@ -38,7 +39,7 @@ import Testing
         // As after a ping without a clock.
         for peer in fleet[leader].kernel.peers where peer.isUp {
             peer.wallClock = nil
-            peer.hidesWallClock = true
+            peer.features.notePing(PeerMessage.Ping(sequence: 0, digest: 0, count: 0, lastBatch: 0))
         }
         #expect(try fleet.leadOfNewEntry().isNear(Self.hour))
     }

@@ -65,7 +65,9 @@ extension Kernel {
     }
 
     func registeredNames(after last: ClusterName?) -> ClientResponse {
-        guard isFounded else { return .error(FlotillaError(.unsupported, "the fleet has no catalogue of names yet")) }
+        guard founding.usesCatalogue else {
+            return .error(FlotillaError(.unsupported, "the fleet has no catalogue of names yet"))
+        }
         return ledCatalogue.map { .clusters($0.page(after: last)) }
             ?? .error(FlotillaError(.notLeader, "node \(identity.name) is not the leader of the catalogue of names"))
     }
@@ -77,7 +79,7 @@ extension Kernel {
             $0.core.configuration.isVoter($0.uid) && knownLeader(of: $0) != nil && !$0.cannotServe
         }
         return [
-            NamedValue("catalogue_unreachable", isFounded && registrar.target == nil ? 1 : 0),
+            NamedValue("catalogue_unreachable", founding.usesCatalogue && registrar.target == nil ? 1 : 0),
             NamedValue("catalogue_voters", UInt64(server?.core.configuration.seats ?? 0)),
             NamedValue("catalogue_names", UInt64(ledCatalogue?.nameCount ?? 0)),
             NamedValue("catalogue_vote", isSound == true ? 1 : 0),

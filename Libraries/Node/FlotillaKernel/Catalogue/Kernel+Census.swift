@@ -33,11 +33,11 @@ extension Kernel {
     }
 
     private var reasonForCensus: String? {
-        guard ownRow.level >= .healing else { return nil }
+        guard FormatRules(ownRow.level).allowsCensus else { return nil }
         if rosterBook.standing.catalogue != nil {
             return registrar.timeWithoutLeader(at: now) >= cataloguePatience * 3 ? "the catalogue has no leader" : nil
         }
-        if isFounded { return "two fleets have met, or the last census was interrupted" }
+        if founding.usesCatalogue { return "two fleets have met, or the last census was interrupted" }
         // A lone private store founds nothing, so that it can join another fleet while a node of that is down.
         let isInUse =
             rosterBook.standing.electorate.count > 1
@@ -55,8 +55,8 @@ extension Kernel {
                 (flotilla node rebuild, flotilla node forget)
                 """
         }
-        if let row = rows.first(where: { $0.level < .healing }) {
-            return "node \(row.name) lacks format level \(FormatLevel.healing)"
+        if let row = rows.first(where: { !FormatRules($0.level).allowsCensus }) {
+            return "node \(row.name) lacks format level \(FormatRules.levelForCensus)"
         }
         if Set(rows.map(\.name)).count < rows.count { return "two nodes have the same name" }
         let other = rows.first { fleetWatch[$0.id]?.electorate != rosterBook.standing.electorateHash }
@@ -113,7 +113,7 @@ extension Kernel {
                     address: row.address,
                     role: nodes.count == 2 && row.id != identity.id ? .promotable(target: .zero) : .voter)
             })
-        initial.formatLevel = commonLevel(of: initial.members)
+        initial.formatLevel = FormatRules.commonLevel(of: initial.members, in: roster)
         initial.intent = Intent(voters: size, isManaged: true)
         let request = PeerMessage.StartServer(
             cluster: census.ballot.catalogue, name: name, machine: Catalogue.registryName,

@@ -10,7 +10,7 @@ import NIOCore
 extension Kernel {
     func takePart(in ballot: Ballot, of electorate: UInt64, page: UInt32, for coordinator: NodeID) {
         guard ballot >= rosterBook.standing.latest, electorate == rosterBook.standing.electorateHash,
-            ownRow.level >= .healing
+            FormatRules(ownRow.level).allowsCensus
         else { return }
         guard page == 0 else { return sendCensusPage(page, of: ballot) }
         updateOwnRow { $0.facts.promised = ballot }

@@ -8,7 +8,7 @@ extension Kernel {
     ///
     /// - Parameter wasAlone: whether it was known to be the only member. Otherwise all nodes must deny having another.
     func releaseIfLast(_ creation: ServerCreation, wasAlone: Bool) {
-        guard isFounded else { return }
+        guard founding.usesCatalogue else { return }
         guard !wasAlone else { return registrar.add(.init(change: .release(creation.clusterID))) }
         askAllNodes(PeerMessage.NameQuestion(name: creation.clusterName), for: .release(creation.clusterID))
     }
@@ -21,7 +21,7 @@ extension Kernel {
 
     /// An operator says that a cluster is gone for good.
     func forgetCluster(_ name: ClusterName, isForced: Bool, _ ticket: RequestTicket) {
-        guard isFounded else { return forget([], named: name, isForced: isForced, ticket) }
+        guard founding.usesCatalogue else { return forget([], named: name, isForced: isForced, ticket) }
         askCatalogue(about: name, for: .forget(isForced: isForced, ticket), patience: ticket.deadline - now)
     }
 

@@ -43,7 +43,7 @@ extension Kernel {
 
     /// Follows the catalogue's leader, and gives up questions that it does not answer.
     func checkRegistrar() {
-        guard isFounded else { return registrar.expectLeader(at: now) }
+        guard founding.usesCatalogue else { return registrar.expectLeader(at: now) }
         aimRegistrar()
         for question in registrar.takeExpired(at: now, patience: cataloguePatience) { answer(question, nil) }
     }

@@ -22,7 +22,7 @@ extension Kernel {
             return respond(.error(notLeader(server)), to: ticket)
         }
         var body = ByteBuffer()
-        if server.core.configuration.formatLevel >= .sessionLeases {
+        if FormatRules(server.core.configuration.formatLevel).storesSessionLeases {
             body.writeText(home?.description ?? "")
             body.writeLittle(lease ?? UInt32(clamping: configuration.sessionLease.wholeMilliseconds))
         } else if let home {

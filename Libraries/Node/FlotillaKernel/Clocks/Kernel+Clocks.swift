@@ -27,7 +27,11 @@ extension Kernel {
     func timeOfFleet() -> ClosedRange<UInt64> {
         clockVotes.begin(with: wallClock)
         for peer in peers where peer.isUp {
-            if peer.hidesWallClock { clockVotes.abstain() } else { clockVotes.add(peer.wallClock?.expected(at: now)) }
+            if peer.features.sendsWallClock {
+                clockVotes.add(peer.wallClock?.expected(at: now))
+            } else {
+                clockVotes.abstain()
+            }
         }
         return clockVotes.majority()
     }
@@ -57,7 +61,7 @@ extension Kernel {
     private func followMajority(_ server: HostedServer, own time: UInt64) {
         clockVotes.begin(with: time)
         for member in server.members where member.isVoter {
-            if member.peer?.hidesWallClock == true {
+            if member.peer?.features.sendsWallClock == false {
                 clockVotes.abstain()
             } else {
                 // The clock of a node that is down is assumed to go on.

@@ -9,8 +9,6 @@ struct DeletionProgress {
     /// The most ends that wait for a confirmation.
     private static let openMax = 8 * Limits.clustersPerPage
 
-    /// Whether the node confirms ends at all. Nodes of earlier releases don't.
-    var answers = false
     /// The number of the first end that the node was not told of.
     private(set) var next: UInt64 = 0
     /// The ends that the node was told of and has not confirmed, and when it is told again.

@@ -37,7 +37,8 @@ extension Kernel {
         let isEarly = start.request.nodes.contains { name in
             // The start itself reports a node that is unknown.
             let row = (try? findNode(name)).flatMap { roster[$0.0] }
-            return unmet.contains(name) || isUp(name) && row.map { $0.zone != nil && $0.level < level } ?? false
+            return unmet.contains(name)
+                || isUp(name) && row.map { $0.zone != nil && FormatRules($0.level).needsUpgrade(to: level) } ?? false
         }
         guard isEarly, now < start.limit, !rosterBook.isOutOfSpace else {
             return startNow(start.request, ticket: start.ticket)
@@ -158,7 +159,7 @@ extension Kernel {
     /// The configuration of a new cluster, at the highest format level that its nodes have.
     func firstConfiguration(of members: [Member]) -> ClusterConfiguration {
         var configuration = ClusterConfiguration(members: members)
-        configuration.formatLevel = commonLevel(of: members)
+        configuration.formatLevel = FormatRules.commonLevel(of: members, in: roster)
         configuration.pin()
         return configuration
     }

@@ -18,7 +18,9 @@ extension Kernel {
 
     /// Remembers which history a deletion has ended.
     func rememberHistory(of end: PeerMessage.DeletedCluster) {
-        guard ownRow.level >= .histories, let record = Tombstone(historyOf: end), !deletions.contains(record.uid) else {
+        guard FormatRules(ownRow.level).storesHistories, let record = Tombstone(historyOf: end),
+            !deletions.contains(record.uid)
+        else {
             return
         }
         addTombstone(record)
@@ -47,7 +49,7 @@ extension Kernel {
     }
 
     func sendDeletions(to peer: Peer) {
-        guard deletions.endCount > 0, peer.deletions.answers else { return }
+        guard deletions.endCount > 0, peer.features.confirmsDeletions else { return }
         sendClusterEnds(of: peer.deletions.takeDue(from: deletions, at: now), to: peer)
     }
 
@@ -115,7 +117,7 @@ extension Kernel {
             }
             if starts[end.cluster] == nil, !deletions.mayForget(end.cluster) { confirmed.append(end.cluster) }
         }
-        if peer.deletions.answers, !confirmed.isEmpty { send(.deletionsHeard(confirmed), to: peer) }
+        if peer.features.confirmsDeletions, !confirmed.isEmpty { send(.deletionsHeard(confirmed), to: peer) }
     }
 
     /// Whether a server believes a node that says that its cluster was deleted.
@@ -156,7 +158,7 @@ extension Kernel {
         let heard = progress.map(\.heard).min() ?? deletions.nextNumber
         let told = progress.map(\.next).min() ?? deletions.nextNumber
         // A deletion stays until the catalogue has released its name. If there are too many, the registrar takes that over.
-        let released = isFounded ? registrar.nextDeletion : .max
+        let released = founding.usesCatalogue ? registrar.nextDeletion : .max
         for change in deletions.excess(from: released).compactMap(change(forDeleted:)) { registrar.inherit(change) }
         let dropped = deletions.advance(to: now, heard: min(heard, released), told: min(told, released)) { cluster in
             progress.contains { $0.isAwaited(for: cluster) }
@@ -183,7 +185,7 @@ extension Kernel {
     private func warnOfManyDeletions(heard: UInt64) {
         guard deletions.takeWarning() else { return }
         let nodes = peers.filter {
-            $0.id?.isStandIn == false && $0.deletions.heard == heard && !($0.isUp && $0.deletions.answers)
+            $0.id?.isStandIn == false && $0.deletions.heard == heard && !($0.isUp && $0.features.confirmsDeletions)
         }
         .map(\.name).sorted()
         output.events.append(.manyDeletions(deletions.endCount, limit: configuration.deletionsMax, unheardBy: nodes))

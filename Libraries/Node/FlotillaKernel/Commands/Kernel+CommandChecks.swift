@@ -17,7 +17,7 @@ extension Kernel {
 
     func commandCheck(of server: HostedServer) -> CommandCheck {
         let version = max(server.machineVersion, server.proposedVersion)
-        let marks = server.core.formatLevel >= .checkedCommands
+        let marks = FormatRules(server.core.formatLevel).marksCheckedCommands
         return CommandCheck(version: version, mark: marks ? EntryHeader.mark(checkedAt: version) : 0)
     }
 

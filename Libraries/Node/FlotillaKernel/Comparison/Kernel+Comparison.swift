@@ -89,7 +89,7 @@ extension Kernel {
     }
 
     /// Whether a node is up and runs the same program.
-    private func isComparable(_ peer: Peer) -> Bool { peer.isUp && program != nil && peer.program == program }
+    private func isComparable(_ peer: Peer) -> Bool { peer.isUp && peer.features.runs(program: program) }
 
     // MARK: States
 

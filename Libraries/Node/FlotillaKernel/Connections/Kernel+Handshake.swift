@@ -37,7 +37,7 @@ extension Kernel {
         if let refusal = refusalOfSpeaker(of: link, saying: hello.role) {
             return refuseConnection(link, refusal, sendsError: true)
         }
-        link.features = hello.features
+        link.features = Features(announced: hello.features)
         switch hello.role {
         case .client where dialled == nil:
             if let limit = shutOutUntil, now < limit {
@@ -46,15 +46,15 @@ extension Kernel {
             link.role = clientRole(of: link)
             sendHello(.welcome, as: .server(identity), correlation: header.correlation, on: link)
         case .peer(let node, .log, let start):
-            let hasRoster = hello.features & Hello.fleetFeature != 0
-            if let refusal = refusal(of: node, start) ?? (hasRoster ? nil : refusal(ofForgotten: node)) {
+            let keepsRoster = link.features.keepsRoster
+            if let refusal = refusal(of: node, start) ?? (keepsRoster ? nil : refusal(ofForgotten: node)) {
                 return refuseConnection(link, refusal, sendsError: true)
             }
             if dialled == nil {
                 sendHello(.welcome, as: .peer(identity, .log, self.start), correlation: header.correlation, on: link)
             }
-            guard !hasRoster else { return introduce(on: link, to: node, start, dialled: dialled) }
-            finishHandshake(with: node, start, willingness: nil, on: link, dialled: dialled)
+            guard !keepsRoster else { return introduce(on: link, to: node, start, dialled: dialled) }
+            finishHandshake(with: node, start, willingness: .willing, on: link, dialled: dialled)
         case .peer(_, .bulk, _), .client, .server:
             refuseConnection(link, FlotillaError(.unsupported, "connection role not supported"), sendsError: true)
         }
@@ -111,14 +111,14 @@ extension Kernel {
 
     /// Both sides have sent a hello and accept each other. Uses the connection, or closes it if another one is in use.
     ///
-    /// - Parameter willingness: as the node has said it with its roster; `nil` for a node of an earlier release.
+    /// - Parameter willingness: as the node has said it with its roster; `willing` for a node without a roster.
     func finishHandshake(
-        with node: Hello.Node, _ start: Hello.Start, willingness: Willingness?, on link: Link, dialled: Peer?
+        with node: Hello.Node, _ start: Hello.Start, willingness: Willingness, on link: Link, dialled: Peer?
     ) {
         updateRoster(with: Roster.Node(node))
         let peer = findOrAddPeer(node.id, named: node.name, at: node.address)
         // The disk is there, whatever was said. A node with a roster corrects that itself.
-        if willingness == nil, let row = roster[node.id], row.mark == .replaced { setMark(.active, of: row) }
+        if !link.features.keepsRoster, let row = roster[node.id], row.mark == .replaced { setMark(.active, of: row) }
         // If another node answers at the address, the attempt has failed for the node that was dialled. So it is not
         // dialled again at once.
         if let dialled { dialEnded(dialled, failed: dialled !== peer) }
@@ -130,7 +130,7 @@ extension Kernel {
             peer.incarnation = node.incarnation
             peer.address = node.address
             peer.machines.removeAll()
-            peer.program = nil
+            peer.features.noteRestart()
             peer.emptyNodes.removeAll()
             peer.wasReached = false
         }
@@ -142,8 +142,8 @@ extension Kernel {
                         nodeID: node.id, name: node.name, address: node.address, incarnation: node.incarnation,
                         start: start.number)))
         }
-        (peer.hasRoster, peer.willingness) = (willingness != nil, willingness ?? .willing)
-        if peer.hasRoster { peer.deletions.answers = true }
+        peer.features.noteHandshake(link.features)
+        peer.willingness = willingness
         peer.refusalOfStranger = nil
         peer.start = start
         peer.lastBatch = max(peer.lastBatch, start.lastBatch)

@@ -9,7 +9,7 @@ import NIOCore
 extension Kernel {
     /// Sends a message to a node; drops it if the node is not connected or has an earlier release.
     func send(_ message: HealingMessage, to peer: Peer) {
-        guard peer.heals, let link = peer.link else { return }
+        guard let link = peer.link, link.features.acceptsHealingMessages else { return }
         link.write { $0.writeFrame(number: HealingMessage.frameType) { message.encodeBody(into: &$0) } }
         markDirty(link)
     }

@@ -40,8 +40,8 @@ public final class Link {
         var node: Hello.Node
         var start: Hello.Start
         var introduction: PeerMessage.Introduction
-        /// Whether this node had a fleet when it introduced itself.
-        var wasFounded: Bool
+        /// The state of this node when the node sent its roster.
+        var founding: FoundingState
     }
 
     /// Identifies the connection.
@@ -49,7 +49,6 @@ public final class Link {
     var role: Role { didSet { isUnidentified = role.isUnidentified } }
     private(set) var isUnidentified: Bool
     var greeting: Greeting?
-    var heals: Bool { features & Hello.healingFeature != 0 }
     /// Who is at the other end, and at which address.
     let caller: Caller
     /// When the connection was opened.
@@ -78,7 +77,7 @@ public final class Link {
     /// Whether the kernel still has the connection.
     fileprivate(set) var isOpen = true
     /// The features in the hello of the other side.
-    var features: UInt64 = 0
+    var features = Features()
 
     /// Whether so much is unsent that no more answers are made for this connection. An owner that does not call
     /// `Kernel.socketHolds` may set it.

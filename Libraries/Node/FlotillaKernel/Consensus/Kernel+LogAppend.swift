@@ -41,7 +41,7 @@ extension Kernel {
         var body = ByteBuffer()
         body.writeLittle(version.rawValue)
         // The first entry after a shrink has the floor for numbers that the lost members may have given out.
-        if server.core.formatLevel >= .healing, server.core.configurationIndex == index.previous,
+        if FormatRules(server.core.formatLevel).storesNumberFloor, server.core.configurationIndex == index.previous,
             Self.skipsTerms(server.core.logTerms, at: index.previous)
         {
             body.writeLittle(max(wallClock, server.logClock.time) / 1_000)

@@ -6,9 +6,6 @@ import FlotillaWire
 /// Each name of a node has one current disk. Any other disk of that name is a *candidate*: it is kept out while the current
 /// one is up, the fleet gives it no members, and it is not ready. It becomes current when the other one is marked as replaced.
 extension Kernel {
-    /// Whether the fleet has an identity. It gets one with its first census.
-    package var isFounded: Bool { !rosterBook.standing.fleets.isEmpty }
-
     func isCandidate(_ disk: NodeID) -> Bool { rosterBook.standing.candidates.contains(disk) }
 
     /// The candidate that is up under a name, which may be this node.
@@ -22,7 +19,9 @@ extension Kernel {
     ///   replaced, so the node gets the member when it is met.
     func findNode(_ name: NodeName, orStandIn: Bool = false) throws(FlotillaError) -> (NodeID, NodeAddress) {
         if name == identity.name { return (identity.id, identity.address) }
-        let peer = isFounded ? roster.currentDisk(of: name).flatMap { peersByID[$0.id] } : try guessPeer(named: name)
+        let peer =
+            founding.tracksDiskGenerations
+            ? roster.currentDisk(of: name).flatMap { peersByID[$0.id] } : try guessPeer(named: name)
         if let peer, let id = peer.id { return (id, peer.address) }
         guard orStandIn, unmetPeers.contains(name), let peer = peers.first(where: { $0.name == name }) else {
             throw neverMet(name)
@@ -47,7 +46,7 @@ extension Kernel {
 
     /// Puts this disk ahead of all that get its name later, once no other disk of the name counts.
     func raiseGenerationIfDue() {
-        guard isFounded, ownRow.mark.mayHaveServers else { return }
+        guard founding.tracksDiskGenerations, ownRow.mark.mayHaveServers else { return }
         let others = roster.nodes.filter { $0.name == identity.name && $0.id != identity.id }
         let highest = others.map(\.facts.generation).max() ?? 0
         guard ownRow.facts.generation <= highest, !others.contains(where: \.mark.mayHaveServers) else { return }
@@ -56,7 +55,7 @@ extension Kernel {
 
     /// Closes the connections to candidates whose current disk is up.
     func dropCandidates() {
-        guard isFounded else { return }
+        guard founding.tracksDiskGenerations else { return }
         let up = Dictionary(grouping: peers.filter(\.isUp), by: \.name)
         for peer in peers {
             guard let link = peer.link, let namesakes = up[peer.name], namesakes.contains(where: { $0 !== peer }) else {

@@ -26,7 +26,9 @@ extension Kernel {
         node.mark = row?.mark ?? .active
         node.level = row?.level ?? .original
         // `fleetLevel` reads the whole roster. No cluster here has a higher level than this node.
-        if row?.zone != nil, id == identity.id || node.level < ownRow.level { node.comingLevel = fleetLevel }
+        if row?.zone != nil, id == identity.id || FormatRules(node.level).needsUpgrade(to: ownRow.level) {
+            node.comingLevel = fleetLevel
+        }
         if id == identity.id {
             (node.room, node.reserved, node.isFull) = (room.capacity.room, room.reservations.outstanding, isFull)
         } else if let peer = peersByID[id], peer.isUp {

@@ -2,11 +2,16 @@ import FlotillaConsensus
 import FlotillaFleet
 import FlotillaWire
 
-/// Requests that would create the first cluster of an empty node wait until `NodeAdmission.Founding` allows that.
+/// Requests that would create the first cluster of an empty node wait until `FoundingState` allows that.
 extension Kernel {
+    var founding: FoundingState { rosterBook.founding }
+
+    /// Whether the fleet has an ID, for the simulator and tests. The kernel uses the rules of `founding`.
+    package var isFounded: Bool { founding.isFounded }
+
     /// Why this node creates no cluster yet; `nil` if it does.
     var obstacleToFounding: String? {
-        founding.obstacle(with: roster, at: now).map {
+        founding.reasonToWait(with: roster, at: now).map {
             "node \(identity.name) can't create a cluster yet, because \($0)"
         }
     }

@@ -21,7 +21,7 @@ extension Kernel {
         write(
             .roster(PeerMessage.RosterUpdate(roster: roster, willingness: willingness, introduction: introduction)),
             to: link)
-        link.greeting = Link.Greeting(node: node, start: start, introduction: introduction, wasFounded: isFounded)
+        link.greeting = Link.Greeting(node: node, start: start, introduction: introduction, founding: founding)
         if let refusal = refusal(ofForgotten: node) { refuseConnection(link, refusal, sendsError: false) }
     }
 
@@ -34,12 +34,11 @@ extension Kernel {
             let introduction = update.introduction, update.roster[greeting.node.id] != nil
         else { throw WireError(.malformed, "frame of type \(header.type) instead of the roster") }
         let node = greeting.node
-        let admission = NodeAdmission(
+        let admission = link.features.admission(
             own: NodeAdmission.Side(node: identity, roster: roster, introduction: greeting.introduction),
-            other: NodeAdmission.Side(node: node, roster: update.roster, introduction: introduction),
-            features: link.features)
+            other: NodeAdmission.Side(node: node, roster: update.roster, introduction: introduction))
         let decision = admission.decision
-        if case .refusedClaim = decision { founding.noteRefusedClaim(by: node, at: now) }
+        if case .refusedClaim = decision { rosterBook.founding.noteRefusedClaim(by: node, at: now) }
         switch decision {
         case .connect: break
         // A forgotten node must learn so from the roster.
@@ -62,14 +61,17 @@ extension Kernel {
             return refuseConnection(link, refusal, sendsError: true)
         }
         // The other node may be adopting another fleet at this moment. It introduces itself again once it has this one.
-        let isOtherFounded = !update.roster.fleets.isEmpty
-        if greeting.wasFounded, !isOtherFounded, link.heals { return }
-        if isOtherFounded, !isFounded, dialled == nil, !ownRow.isUsed { output.healing.append(.fleetClaimed(by: node)) }
+        if greeting.founding.offersFleet(to: update.roster), link.features.adoptsFleetID { return }
+        if founding.joinsFleet(of: update.roster), dialled == nil, !ownRow.isUsed {
+            output.healing.append(.fleetClaimed(by: node))
+        }
         merge(update.roster)
         guard !isForgotten, mark(of: node.id) != .forgotten else {
             return refuseConnection(link, refusal(ofForgotten: node) ?? refusalWhenForgotten, sendsError: false)
         }
-        if isOtherFounded, !greeting.wasFounded { introduce(on: link, to: node, greeting.start, dialled: dialled) }
+        if greeting.founding.joinsFleet(of: update.roster) {
+            introduce(on: link, to: node, greeting.start, dialled: dialled)
+        }
         finishHandshake(with: node, greeting.start, willingness: update.willingness, on: link, dialled: dialled)
     }
 

@@ -24,7 +24,8 @@ extension Kernel {
         own.isUsed = !recovered.servers.isEmpty || !recovered.lost.isEmpty || !recovered.tombstones.isEmpty
         own.level = recovered.formatLevel
         own.versions = AnnouncedVersions(registry.names.map { ($0, registry.versions(of: $0)?.upperBound ?? 0) })
-        own.offeredLevel = levelToOffer(recovered)
+        own.offeredLevel = FormatRules.levelToOffer(
+            by: identity.id, recovered: recovered, upgrade: configuration.machineUpgrade)
         _ = rosterBook.merge(own)
         for peer in recovered.peers where peer.nodeID != identity.id {
             var row = Roster.Node(id: peer.nodeID, name: peer.name, address: peer.address)
@@ -50,8 +51,7 @@ extension Kernel {
         switch (changed.mark, changed.id == identity.id) {
         case (.forgotten, true): stopServing()
         case (.forgotten, false): forget(changed)
-        // Nodes of release 0.3 expect a disk that returns to clear its mark.
-        case (.replaced, true) where !isFounded: setMark(.active, of: changed)
+        case (.replaced, true) where founding.clearsReplacedMark: setMark(.active, of: changed)
         default: break
         }
     }
@@ -91,9 +91,7 @@ extension Kernel {
     /// Takes rows from another node.
     func receive(_ update: PeerMessage.RosterUpdate, from peer: Peer) {
         // Two empty nodes may have connected, and then adopted different fleets.
-        if let fleet = peer.id.flatMap({ update.roster[$0]?.facts.fleet }), isFounded,
-            !rosterBook.standing.fleets.contains(fleet)
-        {
+        if let fleet = peer.id.flatMap({ update.roster[$0]?.facts.fleet }), founding.isForeign(fleet) {
             if let link = peer.link { drop(link, of: peer, reason: "it has joined another fleet") }
             return
         }
@@ -104,7 +102,7 @@ extension Kernel {
     /// Merges another node's rows. Of this node's own row only the mark counts, and what a crash has kept it from saving.
     func merge(_ other: Roster) {
         if let fleet = other[identity.id]?.facts.fleet ?? other.fleets.min() {
-            if !isFounded, ownRow.facts.promised == .zero { readiness.block("it has just joined a fleet") }
+            if founding.mayAdoptFleet, ownRow.facts.promised == .zero { readiness.block("it has just joined a fleet") }
             adopt(fleet)
         }
         if let told = other[identity.id] {
@@ -119,14 +117,14 @@ extension Kernel {
 
     /// Takes the identity of a fleet, unless this node has one. It is saved together with that fleet's rows.
     func adopt(_ fleet: FleetID) {
-        guard !isFounded else { return }
+        guard founding.mayAdoptFleet else { return }
         updateOwnRow { $0.facts.fleet = fleet }
         output.healing.append(.fleetAdopted(fleet))
     }
 
     /// Sends rows to a node that keeps a roster.
     func send(_ rows: Roster, to peer: Peer) {
-        guard peer.hasRoster else { return }
+        guard peer.features.keepsRoster else { return }
         send(.roster(PeerMessage.RosterUpdate(roster: rows, willingness: willingness)), to: peer)
     }
 

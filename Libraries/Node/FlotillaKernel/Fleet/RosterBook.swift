@@ -14,6 +14,8 @@ struct RosterBook {
 
     private(set) var roster: Roster
     private(set) var standing: FleetStanding
+    /// Invariant: has the fleet IDs of `standing`.
+    var founding: FoundingState
     /// Counts the changes.
     private(set) var version: UInt64 = 1
     private var savedVersion: UInt64 = 0
@@ -27,9 +29,11 @@ struct RosterBook {
     /// Whether the last write has found the disk full. Housekeeping tries again.
     var isOutOfSpace = false
 
-    init(_ roster: Roster) {
+    init(_ roster: Roster, founding: FoundingState) {
         self.roster = roster
         standing = FleetStanding(roster)
+        self.founding = founding
+        self.founding.update(from: standing)
         news = Roster()
     }
 
@@ -42,6 +46,7 @@ struct RosterBook {
     mutating func merge(_ node: Roster.Node) -> Roster.Node? {
         guard let changed = roster.merge(node) else { return nil }
         standing = FleetStanding(roster)
+        founding.update(from: standing)
         version += 1
         announce()
         news?.merge(changed)
@@ -50,7 +55,7 @@ struct RosterBook {
 
     /// Raises the level that an operator has approved.
     mutating func approve(_ level: FormatLevel) {
-        guard level > roster.approvedLevel else { return }
+        guard FormatRules(roster.approvedLevel).needsUpgrade(to: level) else { return }
         roster.approvedLevel = level
         version += 1
         announce()
@@ -86,6 +91,8 @@ struct RosterBook {
 
     /// Takes the requests that can be answered by a node with this level.
     mutating func takeSatisfied(level: FormatLevel) -> [WaitList<Awaited>.Waiter] {
-        waiters.take { [savedVersion] in $0.awaited.version <= savedVersion && $0.awaited.level <= level }
+        waiters.take { [savedVersion] in
+            $0.awaited.version <= savedVersion && !FormatRules(level).needsUpgrade(to: $0.awaited.level)
+        }
     }
 }

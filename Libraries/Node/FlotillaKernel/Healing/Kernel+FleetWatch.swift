@@ -10,7 +10,7 @@ extension Kernel {
         var report = NodeReport()
         report.silent = fleetWatch.longSilent(among: rosterBook.standing.unforgotten, at: now)
         report.isTroubled = isFull || disk.slowSince != nil
-        report.electorate = isFounded || unmetPeers.isEmpty ? rosterBook.standing.electorateHash : 0
+        report.electorate = !founding.censusNeedsAllPeers || unmetPeers.isEmpty ? rosterBook.standing.electorateHash : 0
         if let server = catalogueServer, server.core.readyToServe, !server.cannotServe {
             report.catalogue = server.clusterID
             report.term = server.core.term
@@ -26,7 +26,7 @@ extension Kernel {
 
     /// Gives the planner the nodes as they are now.
     func updatePlanner() {
-        let eligibility = Eligibility(for: .request, level: .healing)
+        let eligibility = Eligibility(for: .request, level: FormatRules.levelForManagedClusters)
         var nodes: [NodeID: Planner.Node] = [:]
         for row in roster.nodes {
             var node = Planner.Node(

@@ -146,7 +146,7 @@ extension Kernel {
     func setIntent(_ intent: Intent, of server: HostedServer, _ ticket: RequestTicket) {
         do throws(FlotillaError) {
             try checkPermission(server)
-            guard server.core.formatLevel >= .healing else {
+            guard FormatRules(server.core.formatLevel).storesIntent else {
                 let name = server.creation.clusterName
                 throw FlotillaError(
                     .unsupported, "the size of \(name) can't be set before the upgrade of its nodes is finished")

@@ -55,7 +55,7 @@ extension Kernel {
     private func highestVersion(on node: NodeID, for server: HostedServer) -> MachineVersion? {
         let name = server.creation.machine
         if let peer = peersByID[node], peer.isUp, let versions = peer.machines[name] { return versions.upperBound }
-        return server.core.lastIndex <= LogIndex(1) && server.core.formatLevel >= .healing
+        return server.core.lastIndex <= LogIndex(1) && FormatRules(server.core.formatLevel).usesAnnouncedVersions
             ? roster[node]?.versions[name] : nil
     }
 

@@ -85,7 +85,8 @@ extension Kernel {
     private func isGone(_ node: EmptyNode, amongEmpty names: [NodeName]) -> Bool {
         // The old identity is the unused one if a node has run without its disk for a while, and has that disk again.
         let isUnused = node.old.id.flatMap { roster[$0] }.map { !$0.isUsed && $0.zone != nil } ?? false
-        guard mark(of: node.old.id).mayHaveServers, isFounded || node.old.hasEmptySuccessor || isUnused,
+        guard mark(of: node.old.id).mayHaveServers,
+            founding.tracksDiskGenerations || node.old.hasEmptySuccessor || isUnused,
             let since = node.old.missedSince,
             let patience = configuration.rebuildAfter, now >= since + patience
         else { return false }
@@ -118,7 +119,7 @@ extension Kernel {
     private func isMissedByOthers(_ node: EmptyNode, of server: HostedServer) -> Bool {
         server.members.allSatisfy { member in
             guard let peer = member.peer, peer !== node.old, member.isVoter, server.core.isUp(member.uid),
-                !peer.hidesWallClock
+                peer.features.reportsEmptyNodes
             else { return true }
             return peer.emptyNodes.contains(node.new.name)
         }

@@ -45,7 +45,7 @@ extension Kernel {
         guard !members.members.contains(where: { $0.id == id }) else {
             throw FlotillaError(.alreadyMember, "\(name) has a member on node \(node) already")
         }
-        guard members.formatLevel >= .moves else {
+        guard FormatRules(members.formatLevel).allowsMoves else {
             throw FlotillaError(.unsupported, "the format level of \(name) does not support moves; finish the upgrade")
         }
         if let other = members.move.flatMap({ members.member($0.old) }) {
@@ -120,7 +120,7 @@ extension Kernel {
     /// Asks a member how far it has applied the log.
     func askForProgress(of member: ServerUID, _ server: HostedServer) {
         guard server.core.isUp(member), let peer = server.members.first(where: { $0.uid == member })?.peer,
-            peer.hasRoster
+            peer.features.answersProgressQueries
         else { return }
         send(
             .progressQuery(ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: member)),

@@ -22,12 +22,14 @@ extension Kernel {
     /// Asks a node that has just come up about all names that this one holds.
     func findNamesakes(on peer: Peer) {
         let names = hostedServers.filter { !$0.core.isRemoved }.map(\.creation.clusterName)
-        if peer.hasRoster { ask(peer, aboutNamesakesOf: names) }
+        if peer.features.answersNameInquiries { ask(peer, aboutNamesakesOf: names) }
     }
 
     /// Has a name checked with the next round.
     func suspectNamesake(of name: ClusterName, on peer: Peer) {
-        if peer.isUp, peer.hasRoster, peer.namesakes[name] == nil { peer.namesakes[name] = Namesake() }
+        if peer.isUp, peer.features.answersNameInquiries, peer.namesakes[name] == nil {
+            peer.namesakes[name] = Namesake()
+        }
     }
 
     /// Asks again about the namesakes that are known or suspected: they may be gone. Called once a second; a node is asked

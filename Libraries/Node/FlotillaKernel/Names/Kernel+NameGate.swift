@@ -88,7 +88,7 @@ extension Kernel {
         if let winner = rivals.first(where: { beats($0, server) }) { return giveUp(server, nameIsHeld(by: winner)) }
         if let rival = rivals.first { return end(attempt, obstacle: nameIsHeld(by: rival)) }
         starts[server.clusterID]?.silent = Set(silent.map(\.name) + unmetPeers).sorted()
-        guard !isFounded else {
+        guard !founding.usesCatalogue else {
             let claim = Registration(name: name, cluster: server.clusterID, claimant: identity.id)
             let patience = check.mode == .chosen ? configuration.readPatience : cataloguePatience
             return askCatalogue(about: name, after: .claim(claim), for: .claim(attempt), patience: patience)

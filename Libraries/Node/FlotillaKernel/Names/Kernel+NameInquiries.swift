@@ -16,7 +16,7 @@ extension Kernel {
     func sendInquiries() {
         let items = inquiries.unsent
         inquiries.unsent = []
-        ask(peers.filter { $0.isUp && $0.hasRoster }, items, includingSelf: true)
+        ask(peers.filter { $0.isUp && $0.features.answersNameInquiries }, items, includingSelf: true)
     }
 
     /// Asks some nodes now.
@@ -89,7 +89,7 @@ extension Kernel {
     private func silentNodes(besides answered: Set<NodeID>) -> [Roster.Node] {
         roster.nodes.filter { node in
             guard node.id != identity.id, node.mark.mayHaveServers, !answered.contains(node.id) else { return false }
-            return peersByID[node.id].map { !$0.isUp || $0.hasRoster } ?? true
+            return peersByID[node.id].map { !$0.isUp || $0.features.answersNameInquiries } ?? true
         }
     }
 
@@ -121,13 +121,15 @@ extension Kernel {
     private func answerSearch(
         _ name: ClusterName, size: Int, _ holders: [ServerSummary], silent: [Roster.Node], _ ticket: RequestTicket
     ) {
-        var search = ClusterSearch(holder: holders.first, hasOlderNodes: peers.contains { $0.isUp && !$0.hasRoster })
+        var search = ClusterSearch(
+            holder: holders.first, hasOlderNodes: peers.contains { $0.isUp && !$0.features.answersNameInquiries })
         if holders.isEmpty, size > 0 {
             (search.proposal, search.upCount) = proposeNodes(for: name, size: size, silent: silent)
-            let doubt = isFounded ? nil : obstacle(toChosen: name, size: search.proposal.count, silent: silent)
+            let doubt =
+                founding.usesCatalogue ? nil : obstacle(toChosen: name, size: search.proposal.count, silent: silent)
             search.obstacle = search.proposal.isEmpty ? "all nodes are leaving" : obstacleToFounding ?? doubt ?? ""
         }
-        guard holders.isEmpty, isFounded else { return endSearch(search, ticket) }
+        guard holders.isEmpty, founding.usesCatalogue else { return endSearch(search, ticket) }
         askCatalogue(about: name, for: .search(search, ticket), patience: configuration.suspicionCeiling)
     }
 
@@ -140,7 +142,7 @@ extension Kernel {
             let isSilent = silent.contains(row)
             // A start waits for the format level of a node that is up. Without that level it could not record its size.
             let eligibility = Eligibility(
-                for: .request, level: isFounded && isSilent ? .healing : .original, size: .zero)
+                for: .request, level: isSilent ? founding.levelForSilentNodes : .original, size: .zero)
             let verdict = eligibility.verdict(on: facts(about: row.id, named: row.name))
             guard verdict.obstacle == nil || verdict.obstacle == .lacks(.memory) else { continue }
             if !up.contains(row.name) { zones[row.name] = row.zone ?? "" }

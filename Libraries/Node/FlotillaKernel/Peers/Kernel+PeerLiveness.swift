@@ -244,9 +244,7 @@ extension Kernel {
         peer.room = ping.room
         // After a long way the clock seems to be behind. That does no harm: it never puts a log ahead.
         peer.wallClock = ping.wallClock.map { ClockReading($0, at: now) }
-        peer.hidesWallClock = ping.wallClock == nil
-        peer.program = ping.program
-        peer.deletions.answers = ping.isFull != nil
+        peer.features.notePing(ping)
         compare(ping, with: peer)
     }
 }

@@ -71,10 +71,10 @@ final class Peer {
 
     // MARK: What the node has said of itself
 
-    /// Whether it keeps a roster and knows the frames that came with it (`Hello.fleetFeature`).
-    var hasRoster = false
-    /// Whether it is connected and knows `HealingMessage`.
-    var heals: Bool { link?.heals ?? false }
+    /// What the node supports, according to its latest hello and ping.
+    var features = Features()
+    /// What the current connection supports. No feature is announced while the node is disconnected.
+    var linkFeatures: Features { link?.features ?? Features() }
     var willingness = Willingness.willing
     /// The names that both nodes hold, or may hold, for different clusters. Empty while it is down.
     var namesakes: [ClusterName: Namesake] = [:]
@@ -88,10 +88,6 @@ final class Peer {
     var lastFull: Instant?
     /// Its wall clock; `nil` if it has not sent that.
     var wallClock: ClockReading?
-    /// Whether it is of an earlier release, which does not send its wall clock.
-    var hidesWallClock = false
-    /// Identifies its executable; `nil` until it has sent that.
-    var program: UInt64?
     /// Its state machines, and the versions of each that it can run.
     var machines: [String: ClosedRange<MachineVersion>] = [:]
     /// How far it has got with the deleted clusters that this node remembers.

@@ -37,7 +37,7 @@ extension Kernel {
         var (rest, state) = (queries, state)
         queueWork(needing: .answer, in: server.flow, on: link, bytes: ticket.body.readableBytes) { [unowned self] in
             let hasChanged = exchange(&state, with: server.applied).map { $0 != server.applied } ?? false
-            if hasChanged, link.features & Hello.separateQueriesFeature == 0 {
+            if hasChanged, !link.features.allowsSeparateQueries {
                 let error = FlotillaError(
                     .busy, "the state has changed since the first queries of the frame were answered")
                 reject(rest.drainCorrelations(), server: server.uid, error, on: link)

@@ -33,7 +33,7 @@ extension Kernel {
     }
 
     private func obstacle(toStore store: ClusterName?) -> String? {
-        guard let store else { return founding.obstacle(with: roster, at: now) }
+        guard let store else { return founding.reasonToWait(with: roster, at: now) }
         guard let server = servers[store] ?? stopped[store] else { return "this node has no member yet" }
         // Nothing more can be expected of a removed member.
         return server.core.isRemoved ? nil : trouble(of: server)
@@ -41,7 +41,7 @@ extension Kernel {
 
     private func examineReadiness() {
         if let obstacle = obstacleOfNode { return readiness.block(obstacle) }
-        let up = [identity.id] + peers.filter { $0.isUp && $0.heals }.compactMap(\.id)
+        let up = [identity.id] + peers.filter { $0.isUp && $0.linkFeatures.reportsDuties }.compactMap(\.id)
         for node in readiness.nodesToAsk(among: up, at: now) {
             send(.dutyQuery(round: readiness.roundNumber), to: node)
         }
@@ -53,7 +53,7 @@ extension Kernel {
             return readiness.block("none of its clusters has a leader and applies entries")
         }
         // Clusters without a majority report no duties. An empty node must not take that for having none.
-        guard hasMembers || !isFounded || registrar.target != nil else {
+        guard hasMembers || !founding.usesCatalogue || registrar.target != nil else {
             return readiness.block(
                 """
                 it has no vote, and the catalogue of names has no leader: start, rebuild or forget the unreachable \
@@ -73,8 +73,8 @@ extension Kernel {
         if peers.contains(where: { !$0.wasTried && needsDial($0) }) { return "it is still connecting to other nodes" }
         // Nodes of earlier releases report no clusters, but the roster shows a disk whose members they miss.
         let isAfterOtherDisk =
-            peers.contains { $0.isUp && !$0.heals && $0.emptyNodes.contains(identity.name) }
-            || !isFounded && !ownRow.isUsed
+            peers.contains { $0.isUp && !$0.linkFeatures.reportsDuties && $0.emptyNodes.contains(identity.name) }
+            || !founding.tracksDiskGenerations && !ownRow.isUsed
                 && roster.nodes.contains { $0.name == identity.name && $0.isUsed && $0.mark.mayHaveServers }
         guard !isCandidate(identity.id), !isAfterOtherDisk else {
             return
@@ -83,9 +83,11 @@ extension Kernel {
                 rebuild \(identity.name)
                 """
         }
-        if ownRow.level < fleetLevel { return "it is switching to format level \(fleetLevel)" }
+        if FormatRules(ownRow.level).needsUpgrade(to: fleetLevel) {
+            return "it is switching to format level \(fleetLevel)"
+        }
         // The settings may still name hosts that were replaced under new names.
-        let deaths = isFounded ? fleetWatch.deaths(at: now) : FleetWatch.Deaths()
+        let deaths = founding.ignoresDeadPeers ? fleetWatch.deaths(at: now) : FleetWatch.Deaths()
         let expected = Set(configuredPeers).filter { name in
             !wasMet(name)
                 || roster.currentDisk(of: name).map { $0.mark.mayHaveServers && !deaths.isDead($0.id) } == true

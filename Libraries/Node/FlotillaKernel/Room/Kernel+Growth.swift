@@ -52,7 +52,7 @@ extension Kernel {
         }
         // A new leader does not know yet which commands are copies of applied ones.
         let isFinal =
-            link.features & Hello.noRoomFeature != 0 && server.appliedTerm == server.core.term
+            link.features.understandsNoRoom && server.appliedTerm == server.core.term
             && !room.gate.expectsRoom(for: bytes, data: room.states.dataBytes)
         return FlotillaError(isFinal ? .noRoom : .busy, "\(final); delete data, or add capacity")
     }

@@ -28,9 +28,8 @@ extension Kernel {
 
     /// Sends the request of a damaged server when it is due.
     func repeatReplacementRequest(of server: HostedServer) {
-        // Nodes of release 0.1, which have no `program`, don't know the message.
         guard let time = server.nextReplacementRequest, time <= now, let leader = server.core.leader,
-            let peer = server.members.first(where: { $0.uid == leader })?.peer, peer.hasRoster || peer.program != nil
+            let peer = server.members.first(where: { $0.uid == leader })?.peer, peer.features.acceptsReplacementRequests
         else { return }
         server.nextReplacementRequest = now + Self.requestInterval
         let address = ConsensusAddress(cluster: server.creation.clusterID, sender: server.uid, target: leader)

@@ -78,7 +78,8 @@ extension Kernel {
         respond(.error(error), to: approvals.waiters.takeExpired(at: now))
         for (ticket, awaited) in rosterBook.waiters.takeExpired(at: now) {
             let late = FlotillaError(.outcomeUnknown, "format level \(awaited.level) is approved, and not reached yet")
-            respond(.error(awaited.level > ownRow.level ? late : error), to: ticket)
+            let awaitsLevel = FormatRules(ownRow.level).needsUpgrade(to: awaited.level)
+            respond(.error(awaitsLevel ? late : error), to: ticket)
         }
     }
 }

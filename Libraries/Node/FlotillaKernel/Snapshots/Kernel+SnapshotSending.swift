@@ -156,7 +156,7 @@ extension Kernel {
     ///
     /// - Parameter address: that of the member's requests.
     private func readAhead(_ address: ConsensusAddress, of server: HostedServer, for peer: Peer) {
-        guard let node = peer.id, let link = peer.link, link.features & Hello.earlyChunksFeature != 0,
+        guard let node = peer.id, let link = peer.link, link.features.acceptsEarlyChunks,
             let file = server.storage.outgoing[address.sender]?.file,
             let position = server.storage.outgoing[address.sender]?.chunks.readAhead()
         else { return }

@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The rules of release 0.3. They hold until a fleet's first census has finished, which needs format level 2 on all nodes.
+/// The procedures of release 0.3, which a fleet uses until its first census. `FoundingState` decides when they apply.
 extension Kernel {
     /// Why the fleet may not start a cluster on nodes of its own choice; `nil` if it may.
     ///

@@ -1,0 +1,88 @@
+import FlotillaFleet
+import FlotillaWire
+
+/// What another node or a client supports. The sections below list the capabilities that each release added.
+///
+/// Since release 0.3, a process announces its features in its hello (`Kernel+Handshake.swift`). Releases 0.1 and 0.2
+/// announce nothing, and are distinguished by the fields of their pings.
+///
+/// `Link.features` reflects only the hello of one connection. `Peer.features` reflects the latest hello and the latest
+/// ping of a node, and remains valid while the node is disconnected.
+struct Features {
+    private var bits: UInt64
+    /// The checksum of the node's executable, or `nil` until the running process has sent the checksum.
+    private var program: UInt64?
+
+    /// - Parameter bits: the feature bits of a hello.
+    init(announced bits: UInt64 = 0) { self.bits = bits }
+
+    private func has(_ feature: UInt64) -> Bool { bits & feature != 0 }
+
+    // MARK: Updating the features of a peer
+
+    /// Adopts the features of a connection whose handshake has finished.
+    mutating func noteHandshake(_ connection: Features) {
+        bits = connection.bits
+        if keepsRoster { confirmsDeletions = true }
+    }
+
+    /// Infers features from the optional fields of a ping or a pong.
+    mutating func notePing(_ ping: PeerMessage.Ping) {
+        sendsWallClock = ping.wallClock != nil
+        confirmsDeletions = ping.isFull != nil
+        program = ping.program
+    }
+
+    /// Forgets the executable, which may have been replaced before the restart.
+    mutating func noteRestart() { program = nil }
+
+    // MARK: Nodes since release 0.2 (known only to `Peer.features`)
+
+    /// Whether the node's pings contain its wall clock. This is assumed until a ping shows otherwise.
+    private(set) var sendsWallClock = true
+    /// Whether the node acknowledges the deletion of a cluster.
+    private(set) var confirmsDeletions = false
+    /// Whether the node reports the empty nodes on which its clusters miss members.
+    var reportsEmptyNodes: Bool { sendsWallClock }
+    /// Whether a damaged member can ask a leader on the node to replace the member.
+    var acceptsReplacementRequests: Bool { keepsRoster || program != nil }
+
+    /// Whether the node is known to run the executable with this checksum.
+    func runs(program checksum: UInt64?) -> Bool { checksum != nil && program == checksum }
+
+    // MARK: Nodes since release 0.3
+
+    /// Whether the node keeps a roster, and sends the roster during the handshake.
+    var keepsRoster: Bool { has(Hello.fleetFeature) }
+    /// Whether the node can be asked which of its clusters have a given name.
+    var answersNameInquiries: Bool { has(Hello.fleetFeature) }
+    /// Whether the node can be asked how far a member has applied the log.
+    var answersProgressQueries: Bool { has(Hello.fleetFeature) }
+
+    // MARK: Nodes since release 0.4
+
+    /// Whether the node accepts a snapshot chunk before requesting the chunk.
+    var acceptsEarlyChunks: Bool { has(Hello.earlyChunksFeature) }
+    /// Whether the node understands `HealingMessage`.
+    var acceptsHealingMessages: Bool { has(Hello.healingFeature) }
+    /// Whether the node can be asked which clusters expect a member on another node.
+    var reportsDuties: Bool { has(Hello.healingFeature) }
+    /// Whether the node can host a member of the catalogue of names.
+    var canHostCatalogue: Bool { has(Hello.healingFeature) }
+    /// Whether a node without a fleet ID adopts the ID during the handshake, and then sends its roster again.
+    var adoptsFleetID: Bool { has(Hello.healingFeature) }
+
+    // MARK: Clients since release 0.4
+
+    /// Whether the queries of one frame may be answered from different states.
+    var allowsSeparateQueries: Bool { has(Hello.separateQueriesFeature) }
+    /// Whether the client understands the error `noRoom`. Other clients receive `busy`.
+    var understandsNoRoom: Bool { has(Hello.noRoomFeature) }
+
+    // MARK: Nodes since release 0.5
+
+    /// Decides whether two nodes connect. A fleet can claim an unused node only if both nodes support claims.
+    func admission(own: NodeAdmission.Side, other: NodeAdmission.Side) -> NodeAdmission {
+        NodeAdmission(own: own, other: other, features: bits)
+    }
+}

@@ -1,0 +1,77 @@
+import FlotillaStorage
+import FlotillaWire
+
+/// What the format level of a cluster or a node permits, and when the level rises.
+///
+/// Level 0, the format of releases 0.1 and 0.2, permits nothing that is listed below. Each level includes the lower
+/// levels. The level of a node is the level of its data directory. `Kernel+FormatLevels.swift` carries out upgrades.
+struct FormatRules {
+    private let level: FormatLevel
+
+    @inline(__always)
+    init(_ level: FormatLevel) { self.level = level }
+
+    // MARK: Level 1, since release 0.3
+
+    /// Whether the cluster's configuration can record the move of a member.
+    var allowsMoves: Bool { level >= .moves }
+    /// Whether the cluster's leader marks the entries of commands that the leader has decoded.
+    @inline(__always)
+    var marksCheckedCommands: Bool { level >= .checkedCommands }
+    /// Whether the entry that opens a session contains the session's lease.
+    var storesSessionLeases: Bool { level >= .sessionLeases }
+
+    // MARK: Level 2, since release 0.4
+
+    /// The level that a node needs to host a member of a cluster that the fleet manages.
+    static var levelForManagedClusters: FormatLevel { .healing }
+    /// The level that a node needs to take part in a census.
+    static var levelForCensus: FormatLevel { .healing }
+
+    /// Whether the cluster's configuration can record the intended size.
+    var storesIntent: Bool { level >= Self.levelForManagedClusters }
+    /// Whether a no-op entry can contain a lower bound for new revisions, lock tokens and job IDs.
+    var storesNumberFloor: Bool { level >= .healing }
+    /// Whether a new cluster may take the machine versions of an unreachable node from the roster.
+    var usesAnnouncedVersions: Bool { level >= .healing }
+    /// Whether the node can take part in a census.
+    var allowsCensus: Bool { level >= Self.levelForCensus }
+
+    // MARK: Level 3, since release 0.5
+
+    /// Whether the cluster's configuration, or the node's record of a deletion, can contain a history ID.
+    var storesHistories: Bool { level >= .histories }
+
+    // MARK: Upgrades
+
+    /// Whether this release supports the level.
+    var isSupported: Bool { level <= .highest }
+    /// Whether this release supports a higher level.
+    var isUpgradable: Bool { level < .highest }
+
+    /// Whether the level must rise to reach `target`.
+    func needsUpgrade(to target: FormatLevel) -> Bool { level < target }
+
+    /// The level that a node adopts without an operator's approval.
+    ///
+    /// An upgraded node keeps its level so that a rollback remains possible, unless `upgrade` is `all`. A new node has
+    /// no earlier release to roll back to.
+    static func levelToOffer(by node: NodeID, recovered: RecoveredNode, upgrade: MachineUpgrade) -> FormatLevel {
+        if upgrade == .all || recovered.isFresh && recovered.roster == nil { return .highest }
+        return max(recovered.formatLevel, recovered.roster?[node]?.offeredLevel ?? .original)
+    }
+
+    /// The level that all nodes should have: the level that all nodes offer, or that an operator has approved.
+    static func fleetLevel(of roster: Roster, hasUnmetPeers: Bool) -> FormatLevel {
+        let nodes = roster.nodes.filter(\.mark.mayHaveServers)
+        // A node that was never met may run an earlier release, unless some node has already adopted the level.
+        let limit = hasUnmetPeers ? nodes.map(\.level).max() ?? .original : FormatLevel.highest
+        let offered = min(nodes.map(\.offeredLevel).min() ?? .original, limit)
+        return min(max(offered, roster.approvedLevel), .highest)
+    }
+
+    /// The highest level that the nodes of all these members have adopted.
+    static func commonLevel(of members: [Member], in roster: Roster) -> FormatLevel {
+        min(members.map { roster[$0.nodeID]?.level ?? .original }.min() ?? .original, .highest)
+    }
+}
