@@ -97,6 +97,9 @@ let libraries: [Target] = [
     library("FlotillaConsensus", in: "Node", ["FlotillaWire"], settings: hot + counted),
     library("FlotillaFleet", in: "Node", ["FlotillaWire", "FlotillaConsensus"], settings: hot + counted),
     library("FlotillaStorage", in: "Node", ["FlotillaWire", "CFlotilla", nioCore, deque], settings: hot + counted),
+    library(
+        "FlotillaLog", in: "Node", ["FlotillaWire", "FlotillaConsensus", "FlotillaStorage", nioCore, deque],
+        settings: hot + counted),
     library("FlotillaMachine", in: "StateMachines", ["FlotillaWire", nioCore], settings: hot + counted),
     library(
         "FlotillaMachines", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, deque],
@@ -106,9 +109,8 @@ let libraries: [Target] = [
     library(
         "FlotillaKernel", in: "Node",
         [
-            "FlotillaWire", "FlotillaAccess", "FlotillaConsensus", "FlotillaFleet", "FlotillaStorage",
-            "FlotillaMachine",
-            nioCore, deque, heap,
+            "FlotillaWire", "FlotillaAccess", "FlotillaConsensus", "FlotillaFleet", "FlotillaStorage", "FlotillaLog",
+            "FlotillaMachine", nioCore, deque, heap,
         ], settings: hot + counted),
     library("FlotillaDNS", in: "Support", [nioCore, nioPosix]),
     // Certificates, keys and TLS, for clients and servers.
@@ -126,7 +128,7 @@ let libraries: [Target] = [
         "FlotillaSimulation", in: "Node",
         [
             "FlotillaKernel", "FlotillaAccess", "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine",
-            "FlotillaMachines", "FlotillaWire", nioCore, heap, deque,
+            "FlotillaMachines", "FlotillaLog", "FlotillaWire", nioCore, heap, deque,
         ], settings: hot + counted),
     library(
         "FlotillaTesting", in: "StateMachines",
@@ -317,7 +319,7 @@ let testTargets: [Target] = [
         "FlotillaKernelTests",
         [
             "FlotillaKernel", "FlotillaAccess", "FlotillaWire", "FlotillaConsensus", "FlotillaStorage",
-            "FlotillaFleet", "FlotillaMachine", "FlotillaMachines", nioCore,
+            "FlotillaFleet", "FlotillaLog", "FlotillaMachine", "FlotillaMachines", nioCore,
         ]),
     tests(
         "FlotillaSimulationTests",

@@ -6,7 +6,8 @@ import Testing
     /// From the lowest to the highest, as in Package.swift.
     private static let layers = [
         "Support/CFlotilla", "Protocol/FlotillaWire", "Support/FlotillaText", "Protocol/FlotillaAccess",
-        "Node/FlotillaConsensus", "Node/FlotillaFleet", "Node/FlotillaStorage", "StateMachines/FlotillaMachine",
+        "Node/FlotillaConsensus", "Node/FlotillaFleet", "Node/FlotillaStorage", "Node/FlotillaLog",
+        "StateMachines/FlotillaMachine",
         "StateMachines/FlotillaMachines", "StateMachines/FlotillaCoding", "Node/FlotillaKernel", "Support/FlotillaDNS",
         "Protocol/FlotillaSecurity", "Node/FlotillaNode", "Node/FlotillaSimulation", "StateMachines/FlotillaTesting",
         "SDK/FlotillaClient", "SDK/FlotillaStore", "SDK/Flotilla", "SDK/FlotillaEmbedded",
@@ -37,7 +38,7 @@ import Testing
     /// reads clocks.
     @Test(arguments: [
         "Protocol/FlotillaWire", "Protocol/FlotillaAccess", "Node/FlotillaConsensus", "Node/FlotillaFleet",
-        "StateMachines/FlotillaMachine",
+        "Node/FlotillaLog", "StateMachines/FlotillaMachine",
         "StateMachines/FlotillaMachines", "Node/FlotillaKernel",
     ])
     func `the synchronous layers import no I/O`(library: String) throws {

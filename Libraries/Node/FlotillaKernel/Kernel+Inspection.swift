@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -10,7 +11,7 @@ extension Kernel {
     /// Whether the log has reached `wal-max-total-bytes`, and takes no more until a file is released.
     package var isLogAtLimit: Bool { walStatus.limitReached }
     /// How many full files of the write-ahead log are kept, because some server still needs them.
-    package var fullLogFiles: Int { closedFiles.count }
+    package var fullLogFiles: Int { logs.closedFileCount }
     /// Whether some of them are kept for a server whose files the disk refused to read at the start. The next start may
     /// find the server whole.
     package var keepsLogOfUnread: Bool { !unreadServers.isEmpty }
@@ -21,8 +22,8 @@ extension Kernel {
     /// keep their votes and their logs. Nobody replaces them before an operator deletes them.
     package func serversWithoutReadableSnapshot(for time: Duration) -> [HostedServer] {
         hostedServers.filter { server in
-            guard let since = server.storage.unreadSince else { return false }
-            return server.storage.unreadSnapshot != nil && since + time <= now
+            guard let since = server.restore.unreadSince else { return false }
+            return server.restore.unreadFile != nil && since + time <= now
         }
     }
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -58,7 +59,7 @@ extension Kernel {
             NamedValue("servers", UInt64(servers.runningCount)),
             NamedValue("stopped_servers", UInt64(stopped.all.count)),
             NamedValue("lost_servers", UInt64(lost.values.count { !$0.isCatalogue })),
-            NamedValue("failing_snapshots", UInt64(servers.count { $0.storage.snapshotRetry.fault != nil })),
+            NamedValue("failing_snapshots", UInt64(servers.count { $0.snapshotRetry.fault != nil })),
             NamedValue("deletions", UInt64(deletions.count)),
             NamedValue("duplicate_names", UInt64(duplicateNames)),
             NamedValue("format_level", UInt64(ownRow.level.rawValue)),
@@ -118,7 +119,7 @@ extension Kernel {
         if let trouble = server.failure?.description ?? knownDifference(of: server)?.description { return trouble }
         let members =
             shortage(of: server).map { "short: \($0)" } ?? obstacleToHealing(of: server).map { "blocked: \($0)" }
-        let snapshots = server.storage.snapshotRetry.fault.map { "snapshots are failing: \($0)" }
+        let snapshots = server.snapshotRetry.fault.map { "snapshots are failing: \($0)" }
         return [members, snapshots].compactMap { $0 }.joined(separator: "; ")
     }
 
@@ -155,13 +156,13 @@ extension Kernel {
             NamedValue("members_differ", knownDifference(of: server) == nil ? 0 : 1),
             NamedValue("last_term", server.core.logTerms.lastTerm.rawValue),
             NamedValue("first_index", server.core.logTerms.baseIndex.next.rawValue),
-            NamedValue("snapshot_index", server.storage.floor?.index.rawValue ?? 0),
-            NamedValue("snapshot_bytes", server.storage.floor?.bytes ?? 0),
-            NamedValue("snapshot_failing", server.storage.snapshotRetry.fault == nil ? 0 : 1),
-            NamedValue("live_indexes", UInt64(server.storage.floor?.liveCount ?? 0)),
-            NamedValue("checkpoint_index", server.storage.snapshots.checkpoints.last?.index.rawValue ?? 0),
-            NamedValue("segments", UInt64(server.storage.segments.segments.count)),
-            NamedValue("segment_bytes", server.storage.segments.segments.reduce(0) { $0 + $1.fileBytes }),
+            NamedValue("snapshot_index", server.log.floor?.index.rawValue ?? 0),
+            NamedValue("snapshot_bytes", server.log.floor?.bytes ?? 0),
+            NamedValue("snapshot_failing", server.snapshotRetry.fault == nil ? 0 : 1),
+            NamedValue("live_indexes", UInt64(server.log.floor?.liveCount ?? 0)),
+            NamedValue("checkpoint_index", server.log.snapshots.checkpoints.last?.index.rawValue ?? 0),
+            NamedValue("segments", UInt64(server.log.segments.segments.count)),
+            NamedValue("segment_bytes", server.log.segments.segments.reduce(0) { $0 + $1.fileBytes }),
             NamedValue("live_bytes", UInt64(server.liveBytes)),
             NamedValue("state_bytes", UInt64(stateBytes(of: server))),
             NamedValue("waiting_queries", UInt64(server.reads.count)),

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -54,9 +55,10 @@ import NIOCore
 /// - `Commands`, `Queries`, `Clients`: what clients send
 /// - `Machines`: the effects, versions and failures of state machines
 /// - `Comparison`: whether the members of a cluster have come to the same state
-/// - `Storage`, `Snapshots`, `Archives`: segments and their repair, snapshots, backups
+/// - `Storage`, `Snapshots`, `Archives`: background jobs, reads from segments, when to take snapshots, backups
 ///
 /// The rules for nodes, healing and histories are in `FlotillaFleet`. The kernel supplies their facts and acts on their decisions.
+/// `FlotillaLog` owns the servers' files: flushing, compaction, repair and snapshot transfer.
 ///
 /// State lives in three classes: `HostedServer` has what belongs to one server, `Peer` what is known of another node,
 /// and `Link` what waits on a connection. The kernel itself has the tables of these, and what all servers share.
@@ -279,7 +281,8 @@ public final class Kernel {
 
     /// The state of the write-ahead log when it last reported.
     var walStatus = WALStatus()
-    var closedFiles = ClosedLogFiles()
+    /// Maintains the files of all servers.
+    private(set) lazy var logs = LogStore(host: KernelLogHost(kernel: self), settings: LogSettings(configuration))
     var disk: DiskHealth
     var room: NodeRoom
     /// Since when the node has no room for commands, on disk or in memory; `nil` while it has.
@@ -300,20 +303,10 @@ public final class Kernel {
     var jobNumber: UInt64 = 0
     /// The bytes of all entries that servers have applied since the start.
     var appliedBytes = 0
-    /// When a server may next take a snapshot only to measure its state.
-    var nextMeasuring: Instant
-    /// Servers that keep their log for readers. They have `storage.isHoldingLog` set.
-    var serversHoldingLog: [HostedServer] = []
     /// When the log of the process last said that there is no room for segments and snapshots.
     var dataDiskFullAt: Instant?
-    /// When to try writes again that have failed for want of room.
-    var retryWritesAt: Instant?
-    /// When to try compactions again that have failed.
-    var retryCompactionsAt: Instant?
     /// When the first server tries a failed read again.
     var nextReadRetry: Instant?
-    /// Servers that fetch entries from other members in place of damaged ones.
-    var serversInRepair: [HostedServer] = []
 
     // MARK: Archives
 
@@ -361,7 +354,6 @@ public final class Kernel {
         ownClock = WallClock(wallClock, at: now)
         disk = DiskHealth(now: now)
         nextHousekeeping = now
-        nextMeasuring = now
         discarded = DiscardedData(now: now)
         nextRecording = now + .seconds(1)
         deletions = Tombstones(
@@ -386,7 +378,7 @@ public final class Kernel {
         for server in inOrderOfRecovery(recovered.servers) { recover(server) }
         recoverDeletions(of: recovered)
         counters.serversRecovered = UInt64(recovered.servers.count { !$0.creation.clusterName.isCatalogue })
-        logFilesClosed(recovered.closedFiles)
+        logs.logFilesClosed(recovered.closedFiles)
         // The node ended before it had removed their files.
         for uid in recovered.deletedDirectories { start(.removeServer(keeping: nil), of: uid, .removal) }
         saveApprovals()

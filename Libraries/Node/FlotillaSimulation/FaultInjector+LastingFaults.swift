@@ -1,4 +1,5 @@
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -69,8 +70,8 @@ extension FaultInjector {
     /// it keeps in those entries.
     func loseSegment(on computer: Computer) -> String? {
         let files = (computer.serving?.kernel?.hostedServers ?? []).flatMap { server in
-            let floor = server.storage.floor?.index ?? .zero
-            return server.storage.segments.segments.filter { $0.last <= floor }.map { segment in
+            let floor = server.log.floorIndex
+            return server.log.segments.segments.filter { $0.last <= floor }.map { segment in
                 "\(SegmentFormat.directory(of: segment.uid, in: "/data/servers"))/"
                     + SegmentFormat.fileName(segment.number)
             }

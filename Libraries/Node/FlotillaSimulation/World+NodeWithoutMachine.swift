@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaWire
 
 /// The phase in which one node still lacks a state machine, while all other faults are healed.
@@ -76,7 +77,7 @@ extension World {
     /// backlog. So the timeout restarts as long as each node over its limits still moves entries into segments.
     func allLetGo() -> Bool {
         func flushed(on computer: Computer) -> UInt64 {
-            (computer.serving?.kernel?.hostedServers ?? []).reduce(0) { $0 + $1.storage.flushed.rawValue }
+            (computer.serving?.kernel?.hostedServers ?? []).reduce(0) { $0 + $1.log.flushed.rawValue }
         }
         var before = computers.map(flushed)
         while !advance(for: Self.healLimit, until: { self.computers.allSatisfy { self.letsGo($0) } }) {

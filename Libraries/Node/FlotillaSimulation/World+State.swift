@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -142,7 +143,7 @@ extension World {
 
     private func entry(of server: HostedServer, on host: Int, at index: LogIndex) -> ByteBuffer? {
         server.table.entry(at: index)
-            ?? StoredEntries(disk: computers[host].disk).entry(of: server.storage.segments, at: index)
+            ?? StoredEntries(disk: computers[host].disk).entry(of: server.log.segments, at: index)
     }
 
     /// Returns the answer of a server's machine to a query; `nil` if it can't answer.
@@ -186,7 +187,6 @@ extension World {
     /// Describes the state of a server on one line.
     func summary(of server: HostedServer) -> String {
         let core = server.core
-        let storage = server.storage
         let leader = core.leader.map { core.configuration.member($0)?.id.node.description ?? "\($0)" } ?? "nobody"
         let members = core.configuration.members.map { "\($0.id.node)\($0.isVoter ? "" : " (\($0.role))")" }
         let progress =
@@ -198,12 +198,12 @@ extension World {
             \(core.role) in term \(core.term)\(core.durableTerm < core.term ? " (\(core.durableTerm) durable)" : ""), log through \(core.lastIndex) of term \(core.lastTerm), durable \
             \(core.durableIndex), commit \(core.commitIndex), applied \(server.applied), follows \(leader), members at \
             \(core.configurationIndex): \(members.joined(separator: ", "))\(core.isRemoved ? ", removed" : "")\(progress), \
-            in memory from \(server.table.firstIndex), log from \(core.logTerms.baseIndex), flushed \(storage.flushed), \
-            segments \(Self.summary(of: storage.segments)), \
-            snapshot \(storage.floor.map { "\($0.index) (\($0.liveCount) live)" } ?? "none")\
-            \(storage.isWritingSegments ? ", writing segments" : "")\(server.failure.map { ", halted: \($0)" } ?? "")\(storage.isWritingSnapshot ? ", snapshot" : "")\
-            \(storage.isRestoring ? ", restoring" : "")\(storage.isReplaying ? ", replaying" : "")\
-            \(storage.incoming.map { ", receiving \($0.name)\($0.isWhole ? " whole" : "")" } ?? "")
+            in memory from \(server.table.firstIndex), log from \(core.logTerms.baseIndex), flushed \(server.log.flushed), \
+            segments \(Self.summary(of: server.log.segments)), \
+            snapshot \(server.log.floor.map { "\($0.index) (\($0.liveCount) live)" } ?? "none")\
+            \(server.log.work.isWritingSegments ? ", writing segments" : "")\(server.failure.map { ", halted: \($0)" } ?? "")\(server.log.work.isWritingSnapshot ? ", snapshot" : "")\
+            \(server.restore.isRunning ? ", restoring" : "")\(server.segmentReads.isReplaying ? ", replaying" : "")\
+            \(server.log.incoming.map { ", receiving \($0.name)\($0.isComplete ? " whole" : "")" } ?? "")
             """
     }
 }

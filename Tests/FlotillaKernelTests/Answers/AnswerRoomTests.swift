@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
@@ -81,7 +82,7 @@ import Testing
 
     @Test func `reads from segments wait for each other`() async throws {
         let files = try await FleetFiles(fleet)
-        kernel.startFlush(of: busy, through: busy.core.durableIndex)
+        kernel.logs.flush(busy, through: busy.core.durableIndex)
         #expect(await files.run { busy.table.byteCount == 0 })
         let clients = (0..<20).map { _ in fleet.client(of: fleet[1]) }
         for client in clients { client.ask(Self.get, 0..<3, of: busy.uid) }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -91,8 +92,8 @@ import Testing
         _ = client.add(3, 4, to: server.uid)
         let last = server.applied
         let regions = server.table.regions(from: 1, through: last)
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...last))
-        server.storage.flushed = last
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...last))
+        server.log.flushed = last
         server.table.release(through: last)
         let asked = client.ask(.archive(.readLog(server.uid, from: 1, timeoutMilliseconds: 1_000)))
         let job = try #require(fleet[1].jobs.first)
@@ -152,7 +153,7 @@ import Testing
             fleet.run(milliseconds: 100)
             return file
         }
-        func isThere(_ file: SnapshotFile) -> Bool { server.storage.snapshots.snapshots.contains(file) }
+        func isThere(_ file: SnapshotFile) -> Bool { server.log.snapshots.snapshots.contains(file) }
         let looked = take()
         let name = try #require(try read(nil, at: 0, "abc", of: server, fleet, client)).name
         #expect(name == SnapshotName(index: looked.index, term: looked.term))
@@ -190,7 +191,7 @@ import Testing
             StorageOutcome(number: job.number, server: server.uid, result: .success(.part(content))))
         fleet.run(milliseconds: 1_000)
         #expect(client.response(asked) != nil)
-        #expect(server.storage.snapshots.snapshots.contains(file), "the client has not asked for the next chunk yet")
+        #expect(server.log.snapshots.snapshots.contains(file), "the client has not asked for the next chunk yet")
     }
 
     @Test func `clients that read get an error when the server is deleted`() throws {

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -202,7 +203,7 @@ import Testing
             Issue.record("it is never answered")
             return
         }
-        #expect(error.message.contains("block 7") && fleet.server("r", on: 1)?.storage.incoming == nil)
+        #expect(error.message.contains("block 7") && fleet.server("r", on: 1)?.log.incoming == nil)
     }
 
     /// The last chunk of the file takes longest: all of the file is synced and checked with it.

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -15,8 +16,8 @@ import Testing
         #expect(await files.put("k", "a value to be damaged"))
         await files.run(milliseconds: 1_000)
         let server = try #require(fleet.server("c", on: 3))
-        fleet[3].kernel.startFlush(of: server, through: server.core.durableIndex)
-        #expect(await files.run { server.storage.flushed == server.core.lastIndex })
+        fleet[3].kernel.logs.flush(server, through: server.core.durableIndex)
+        #expect(await files.run { server.log.flushed == server.core.lastIndex })
         fleet.kill(fleet[3])
         files.flipBit(ofEntry: "damaged", of: server.uid, on: 3)
         files.forgetEntries(through: server.core.lastIndex, of: server.uid, on: 3)

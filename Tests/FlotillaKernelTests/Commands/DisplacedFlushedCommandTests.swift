@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
@@ -16,7 +17,7 @@ import Testing
         for number in 0..<5 { #expect(await files.put("k\(number)", "value")) }
         await files.run(milliseconds: 1_500)
         let before = try #require(fleet.server("c", on: 1))
-        fleet[1].kernel.startFlush(of: before, through: before.core.durableIndex)
+        fleet[1].kernel.logs.flush(before, through: before.core.durableIndex)
         await files.run(milliseconds: 100)
         for number in 1...3 { fleet.kill(fleet[number]) }
 
@@ -37,7 +38,7 @@ import Testing
         await files.run(milliseconds: 100)
         #expect(client.rejection(numbers[0]) == nil, "taken in")
         // A log file is full, or memory is short.
-        fleet[1].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
 
         try await files.restart(3)

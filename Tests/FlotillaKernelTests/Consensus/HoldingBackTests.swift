@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
@@ -144,9 +145,9 @@ import Testing
 
     @Test func `a follower asks for commands as soon as its flush has freed memory`() async throws {
         await put(25)
-        let (last, flushed) = (follower.core.lastIndex, follower.storage.flushed)
+        let (last, flushed) = (follower.core.lastIndex, follower.log.flushed)
         files.disk(full).isFull.withLock { $0 = false }
-        try #require(await files.run { follower.storage.flushed > flushed })
+        try #require(await files.run { follower.log.flushed > flushed })
         #expect(follower.core.lastIndex > last)
     }
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
@@ -29,8 +30,8 @@ import Testing
         rig.fleet.run(milliseconds: 500)
         index = try #require(client.results[said]).index
         entry = try #require(server.table.entry(at: index))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...server.applied))
-        server.storage.flushed = server.applied
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...server.applied))
+        server.log.flushed = server.applied
         server.table.release(through: server.applied)
         node.jobs = []
     }
@@ -45,7 +46,7 @@ import Testing
 
     /// Puts another segment in the place of the first one, as a compaction does.
     private func compact() {
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...server.storage.flushed, number: 2))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...server.log.flushed, number: 2))
     }
 
     @Test func `a machine gets an entry although its segment has to be repaired first`() throws {
@@ -54,7 +55,7 @@ import Testing
             file: "/servers/x/0000000000000001.seg", offset: 4_096, kind: .entryBody, server: server.uid,
             entries: index...index)
         try endRead(with: .failure(StorageError(.corrupt, "an entry is damaged", damages: [damage])))
-        #expect(server.storage.repair != nil)
+        #expect(server.log.repair != nil)
         rig.fleet.run(milliseconds: 2_000)
         try endRead(with: .success(.lookedUp([entry])))
         #expect(try rig.allAreTold(["hello", "say_hello"]))

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -44,7 +45,7 @@ import Testing
                 server.applied + 10, term: server.core.term, of: server, from: try rig.uid(leader))
             rig.fleet.settle()
         }
-        #expect(server.storage.incoming == nil)
+        #expect(server.log.incoming == nil)
         #expect(told == ["receivingSnapshot", "follower"])
     }
 

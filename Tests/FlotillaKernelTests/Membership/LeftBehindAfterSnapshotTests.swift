@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -29,7 +30,7 @@ import Testing
         #expect(await files.put("k", "alone"))
 
         await files.snapshot(on: 1)
-        #expect(fleet.server("c", on: 1)?.storage.floor != nil)
+        #expect(fleet.server("c", on: 1)?.log.floor != nil)
         fleet.kill(fleet[1])
         try await files.restart(1)
         #expect(await files.run { fleet.leader(of: "c") == 1 })

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -29,7 +30,7 @@ import Testing
 
         let node = fleet[2]
         let last = second.core.durableIndex
-        node.kernel.startFlush(of: second, through: last)
+        node.kernel.logs.flush(second, through: last)
         fleet.settle()
         let flush = try #require(node.jobs.last { if case .flush = $0.work { true } else { false } })
         if isStopped { #expect(node.kernel.stopServer(of: name) == nil) }

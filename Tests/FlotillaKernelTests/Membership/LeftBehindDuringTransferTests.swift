@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -27,8 +28,8 @@ import Testing
         // The third member's node dies right after this offer.
         let offer = InstallSnapshot(term: term, index: last + 100, indexTerm: term)
         fleet[2].kernel.step(second, .message(.installSnapshot(offer), from: third))
-        let isFlushed = second.storage.isWritingSegments || second.storage.flushed >= last
-        try #require(second.storage.incoming != nil && !isFlushed, "not as planned")
+        let isFlushed = second.log.work.isWritingSegments || second.log.flushed >= last
+        try #require(second.log.incoming != nil && !isFlushed, "not as planned")
         fleet.heal()
         #expect(await files.run { fleet.server("c", on: 2) == nil })
         await files.run(milliseconds: 100)

@@ -1,3 +1,4 @@
+import FlotillaLog
 import FlotillaWire
 import Testing
 

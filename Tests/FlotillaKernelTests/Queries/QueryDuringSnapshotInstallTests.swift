@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -22,7 +23,7 @@ import Testing
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: behind))
         // Its entries go to segments, as they do when a log file is full.
-        fleet[behind].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[behind].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         for other in 1...3 where other != behind { fleet.cut(fleet[behind], fleet[other]) }
         #expect(await files.put("k", "new"))

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -21,7 +22,7 @@ import Testing
         #expect(await files.put("k", "old"))
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: behind))
-        fleet[behind].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[behind].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         for other in 1...3 where other != behind { fleet.cut(fleet[behind], fleet[other]) }
         #expect(await files.put("k", "new"))
@@ -29,10 +30,10 @@ import Testing
         files.duration = { if case .restore = $0.work { 1_000 } else { 0 } }
         files.holds = { if case .lookUp = $0.work { true } else { false } }
         fleet.heal()
-        #expect(await files.run { server.storage.isInstalling })
+        #expect(await files.run { server.log.work.isInstalling })
         let client = try #require(files.ask(for: "k", on: behind))
         #expect(await files.run { files.heldReads == 1 })
-        #expect(await files.run { !server.storage.isInstalling })
+        #expect(await files.run { !server.log.work.isInstalling })
         await files.letGo()
         #expect(await files.answer(to: client) == "new")
     }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Foundation
@@ -23,7 +24,7 @@ import Testing
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: behind))
         let source = try #require(fleet.server("c", on: leader))
-        fleet[behind].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[behind].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         files.holds = { if case .lookUp = $0.work { true } else { false } }
         let client = try #require(files.ask(for: "k", on: behind))
@@ -43,11 +44,11 @@ import Testing
         let written = source.applied
         #expect(await files.put("l", "more"))
         for other in 1...3 where other != behind { await files.snapshot(on: other) }
-        let name = try #require(source.storage.floor).name
+        let name = try #require(source.log.floor).name
         let path = SegmentFormat.directory(of: server.uid, in: "") + "/" + name
         files.disk(behind).refuse { $0.hasSuffix(path) ? 5 : nil }
         fleet.heal()
-        #expect(await files.run { server.storage.isMachineMissing })
+        #expect(await files.run { server.restore.isMachineMissing })
         await files.letGo()
         let answer = await files.answer(to: client)
         let index = client.results[1 << 40]?.index ?? .zero

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -32,7 +33,7 @@ import Testing
         let rig = try await RoomRig(["kept": "queue", "deleted": "queue"])
         let (node, kept, deleted) = (rig.fleet[3], try rig.server("kept", on: 3), try rig.server("deleted", on: 3))
         for name in ["kept", "deleted"] { try await rig.enqueue(1, to: name) }
-        for server in [kept, deleted] { node.kernel.startFlush(of: server, through: server.applied) }
+        for server in [kept, deleted] { node.kernel.logs.flush(server, through: server.applied) }
         await rig.files.run(milliseconds: 100)
         node.hasPromptDisk = false
         node.kernel.takeSnapshotSoon(of: kept)

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Synchronization
@@ -19,7 +20,7 @@ import Testing
 
     private func failWrites(on node: Int, of rig: RoomRig) async throws -> HostedServer {
         let server = try rig.server("c", on: node)
-        rig.fleet[node].kernel.startFlush(of: server, through: server.applied)
+        rig.fleet[node].kernel.logs.flush(server, through: server.applied)
         await rig.setFreeDisk(0, on: node)
         rig.files.disk(node).isFull.withLock { $0 = true }
         return server
@@ -38,7 +39,7 @@ import Testing
         try #require(await rig.files.run(atMost: 45_000) { old.isDeleted })
         rig.files.disk(node).isFull.withLock { $0 = false }
         #expect(await rig.files.run(atMost: 20_000) { other.core.configuration.voters.count == 3 })
-        #expect(try rig.server("c", on: node).storedBytes < 300_000)
+        #expect(try rig.server("c", on: node).log.storedBytes < 300_000)
     }
 
     @Test(arguments: [2, 3])
@@ -68,7 +69,7 @@ import Testing
         await rig.files.run(milliseconds: 15_000)
         rig.files.disk(3).isFull.withLock { $0 = false }
         await rig.files.run(milliseconds: 45_000)
-        #expect(!old.isDeleted && old.storedBytes < 300_000)
+        #expect(!old.isDeleted && old.log.storedBytes < 300_000)
     }
 
     @Test func `a full separate log disk causes no replacement, and is reported if it blocks healing`() async throws {

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -125,7 +126,7 @@ import Testing
         await rig.setFreeDisk(2_000_000, on: 2)
         for number in 0..<11 { #expect(try await put(number) == nil) }
         let server = try rig.server("c", on: 2)
-        rig.fleet[2].kernel.startFlush(of: server, through: server.applied)
+        rig.fleet[2].kernel.logs.flush(server, through: server.applied)
         await rig.setFreeDisk(2_000_000, on: 2, 3)
         #expect(try await put(11) == .busy, "the nodes may find waste")
         await rig.files.run(milliseconds: 10_000)
@@ -134,7 +135,7 @@ import Testing
         for number in [1, 3, 5, 7, 9] {
             #expect(try await rig.send(KeyValue.Command.delete(KeyValue.Key("\(number)")), to: "c") == nil)
         }
-        #expect(await rig.files.run(atMost: 15_000) { server.storedBytes < 700_000 })
+        #expect(await rig.files.run(atMost: 15_000) { server.log.storedBytes < 700_000 })
     }
 
     @Test func `the disk keeps room for a whole snapshot, however small it is`() async throws {

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -40,13 +41,13 @@ import Testing
         for other in [1, 2] { fleet.cut(fleet[other], fleet[3]) }
         for leader in leaders {
             fleet.client(of: fleet[1]).put(ofBytes: 4_000, to: leader.uid)
-            fleet[1].kernel.startFlush(of: leader, through: leader.core.durableIndex)
+            fleet[1].kernel.logs.flush(leader, through: leader.core.durableIndex)
         }
         #expect(await files.run { leaders.allSatisfy { $0.table.byteCount == 0 } })
         fleet.heal()
         fleet.run(milliseconds: 3_000)
-        #expect(leaders.count(where: \.storage.isFetching) == 16)
+        #expect(leaders.count(where: \.segmentReads.isFetching) == 16)
         #expect(await files.run { areLevel })
-        #expect(leaders.allSatisfy { $0.storage.fetched.isEmpty })
+        #expect(leaders.allSatisfy { $0.segmentReads.fetched.isEmpty })
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import Testing
@@ -36,7 +37,7 @@ import Testing
             #expect(try fleet.add(1, at: 1, of: name) == 1)
             let server = try #require(fleet.server(name, on: 1))
             fleet[1].jobs = []
-            fleet[1].kernel.startFlush(of: server, through: server.core.durableIndex)
+            fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
             fleet.settle()
             #expect(fleet[1].jobs.map(\.limits?.maxEntries) == [entries])
         }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -25,8 +26,8 @@ import Testing
         let name = halted.creation.clusterName
         #expect(kernel.stopServer(of: name) == nil)
         let stopped = try #require(kernel.stopped[name])
-        kernel.startFlush(of: stopped, through: stopped.core.lastIndex)
-        #expect(await files.run { stopped.storage.flushed == stopped.core.lastIndex })
+        kernel.logs.flush(stopped, through: stopped.core.lastIndex)
+        #expect(await files.run { stopped.log.flushed == stopped.core.lastIndex })
         #expect(kernel.bytesInMemory == 0)
         #expect(kernel.startServer(of: name) == nil)
         #expect(await files.run { fleet.server("c", on: number)?.applied == leading.core.lastIndex })

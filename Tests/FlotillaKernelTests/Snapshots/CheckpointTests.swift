@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
@@ -33,7 +34,7 @@ import Testing
     /// Ends a job that writes or promotes a snapshot file.
     private func end(_ job: StorageJob, with kind: SnapshotKind, at index: LogIndex) {
         let file = SnapshotFile(
-            directory: server.storage.snapshots.directory, kind: kind, index: index, term: server.core.term, bytes: 100,
+            directory: server.log.snapshots.directory, kind: kind, index: index, term: server.core.term, bytes: 100,
             liveCount: 0)
         rig.fleet[1].kernel.jobEnded(
             StorageOutcome(number: job.number, server: job.server, result: .success(.snapshot(file))))
@@ -60,15 +61,15 @@ import Testing
             #expect(order.kind == .snapshot && order.metadata.index == last + 10)
             #expect(server.core.logTerms.baseIndex == last)
             end(job, with: .snapshot, at: order.metadata.index)
-            #expect(server.storage.floor?.index == last + 10 && server.core.logTerms.baseIndex == last + 10)
+            #expect(server.log.floor?.index == last + 10 && server.core.logTerms.baseIndex == last + 10)
         }
     }
 
     @Test func `checkpoints don't compact the log, and keep a distance however often the machine asks`() throws {
         #expect(try takeCheckpoint() == 4)
         #expect(try takeCheckpoint() == 8)
-        #expect(server.storage.snapshots.checkpoints.map(\.index) == [4, 8])
-        #expect(server.storage.floor == nil && server.core.logTerms.baseIndex == .zero)
+        #expect(server.log.snapshots.checkpoints.map(\.index) == [4, 8])
+        #expect(server.log.floor == nil && server.core.logTerms.baseIndex == .zero)
         // A checkpoint that was requested too early is taken later.
         try rig.run("checkpoint")
         guard case .snapshot(let order)? = try job(after: "collect")?.work else {
@@ -88,9 +89,9 @@ import Testing
         }
         #expect(checkpoint.index == 8)
         end(job, with: .snapshot, at: 8)
-        #expect(server.storage.snapshots.newestSnapshot?.index == 8 && server.storage.floor?.index == 8)
+        #expect(server.log.snapshots.newestSnapshot?.index == 8 && server.log.floor?.index == 8)
         #expect(server.core.logTerms.baseIndex == 8)
-        #expect(server.storage.snapshots.checkpoints.map(\.index) == [12])
+        #expect(server.log.snapshots.checkpoints.map(\.index) == [12])
         guard case .removeSnapshots(let old)? = rig.fleet[1].jobs.first?.work else {
             Issue.record("the older one stays: \(rig.fleet[1].jobs)")
             return
@@ -110,7 +111,7 @@ import Testing
         #expect(checkpoint.index == 4)
         end(job, with: .snapshot, at: 4)
         #expect(client.response(asked) == .done)
-        #expect(server.storage.snapshots.checkpoints.isEmpty)
+        #expect(server.log.snapshots.checkpoints.isEmpty)
     }
 
     @Test func `a client's request leads to one snapshot, though more is applied before its record is durable`()

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
@@ -26,17 +27,17 @@ import Testing
         let file = SnapshotFile(
             directory: SnapshotDirectory(path: "/servers", server: source.uid, cluster: .none), kind: .snapshot,
             index: name.index, term: name.term, bytes: 100, liveCount: 1)
-        source.storage.snapshots.insert(file)
-        source.storage.floor = file
-        _ = source.storage.segments.add(Samples.segment(of: source.uid, 1...6))
-        source.storage.flushed = 6
+        source.log.snapshots.insert(file)
+        source.log.floor = file
+        _ = source.log.segments.add(Samples.segment(of: source.uid, 1...6))
+        source.log.flushed = 6
         node.jobs = []
     }
 
     private func compact() {
         var segment = Samples.segment(of: source.uid, 1...6, number: 2)
         segment.kind = .compacted(replaces: 1...1)
-        _ = source.storage.segments.add(segment)
+        _ = source.log.segments.add(segment)
     }
 
     /// Ends the read of a chunk.
@@ -71,13 +72,13 @@ import Testing
     @Test func `a member does not begin with the snapshot again`() throws {
         let other = try #require(fleet.nodes.first { $0 !== node })
         let server = try #require(other.kernel.hostedServers.first)
-        server.storage.incoming = IncomingTransfer(
+        server.log.incoming = IncomingTransfer(
             name: name, sender: source.uid, position: .entries(after: .zero), askedAt: fleet.now, progressAt: fleet.now)
         other.kernel.trackTimeouts(of: server)
         fleet.run(milliseconds: 1_100)
         compact()
         #expect(try endRead(with: .gone) == 1)
-        #expect(server.storage.incoming != nil)
+        #expect(server.log.incoming != nil)
         #expect(try endRead(with: entries) == 2)
         #expect(other.jobs.contains { if case .writeChunk = $0.work { true } else { false } })
     }

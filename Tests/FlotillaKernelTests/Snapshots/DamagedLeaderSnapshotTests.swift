@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Foundation
@@ -25,7 +26,7 @@ import Testing
         #expect(await files.put("some longer key", "new"))
         for other in 1...3 where other != behind { await files.snapshot(on: other) }
         let source = try #require(fleet.server("c", on: leader))
-        let name = try #require(source.storage.floor).name
+        let name = try #require(source.log.floor).name
         if isRefused {
             // The bad sector belongs to this file, not to the one that replaces it.
             let damaged = Mutex<UInt64?>(nil)
@@ -57,7 +58,7 @@ import Testing
         #expect(await files.put("k", "value"))
         files.disk(1).refuse { $0.hasSuffix(".snap") ? 5 : nil }
         let server = try #require(fleet.server("c", on: 1))
-        fleet[1].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.snapshot(on: 1)
         await files.run(milliseconds: 10_000)
         #expect(server.counters.snapshotsWritten <= 2)

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -28,7 +29,7 @@ import Testing
         kernel.wantSnapshot(95, term: 1, of: server, from: sender)
         kernel.abandonTransfer(of: server)
         kernel.wantSnapshot(90, term: 1, of: server, from: sender)
-        #expect(server.storage.incoming?.name == SnapshotName(index: 90, term: 1))
+        #expect(server.log.incoming?.name == SnapshotName(index: 90, term: 1))
     }
 
     private func end(_ result: Result<StorageOutcome.Value, StorageError>) {
@@ -37,12 +38,12 @@ import Testing
 
     @Test func `the last chunk of the earlier transfer does not complete the new one`() {
         end(.success(.progress(nil)))
-        #expect(server.storage.incoming?.isWhole == false)
-        #expect(server.storage.incoming?.position == .file(offset: 0))
+        #expect(server.log.incoming?.isWhole == false)
+        #expect(server.log.incoming?.position == .file(offset: 0))
     }
 
     @Test func `a chunk of the earlier transfer that can't be written does not end the new one`() {
         end(.failure(StorageError(.corrupt, "a damaged chunk")))
-        #expect(server.storage.incoming != nil)
+        #expect(server.log.incoming != nil)
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -101,7 +102,8 @@ private struct Strict: StateMachine {
         await files.run(milliseconds: 20_000)
         let server = try #require(fleet.server("c", on: behind))
         #expect(server.failure != nil)
-        #expect(!server.storage.isWritingSegments && !server.storage.isWritingSnapshot && !server.storage.isInstalling)
+        #expect(
+            !server.log.work.isWritingSegments && !server.log.work.isWritingSnapshot && !server.log.work.isInstalling)
         #expect(server.core.lastIndex == fleet.server("c", on: leader)?.core.lastIndex)
     }
 }

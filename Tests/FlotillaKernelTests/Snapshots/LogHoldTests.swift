@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Synchronization
@@ -41,7 +42,7 @@ import Testing
             for number in 0..<5 { #expect(await files.put("k\(number)", Self.value)) }
             await files.snapshot(on: leader)
             await files.run(milliseconds: 1_000)
-            most = max(most, server.storedBytes)
+            most = max(most, server.log.storedBytes)
         }
         return most
     }
@@ -59,7 +60,8 @@ import Testing
         let read = try #require(await readLog(from: next, by: client))
         #expect(read.first == next && read.entries.readableBytes > 0)
         _ = await readLog(from: server.applied.next, by: client)
-        #expect(await files.run { server.core.logTerms.baseIndex == server.applied && server.storedBytes < 200_000 })
+        #expect(
+            await files.run { server.core.logTerms.baseIndex == server.applied && server.log.storedBytes < 200_000 })
     }
 
     @Test func `the log is kept for two minutes after an archiver has gone`() async throws {
@@ -99,7 +101,7 @@ import Testing
 
     @Test func `a client that reads a snapshot keeps its entries and no others`() async throws {
         let client = fleet.client(of: fleet[leader])
-        let floor = try #require(server.storage.floor)
+        let floor = try #require(server.log.floor)
         let name = SnapshotName(index: floor.index, term: floor.term)
         client.ask(.archive(.readSnapshot(server.uid, name, .file(offset: 0))))
         #expect(await overwrite(seconds: 10) < 600_000, "two snapshots, and what waits for a flush")

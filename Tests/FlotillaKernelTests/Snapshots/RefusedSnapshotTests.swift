@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -49,7 +50,7 @@ import Testing
             fleet.settle()
         }
         let name = SnapshotName(index: source.applied, term: source.core.term)
-        server.storage.incoming = IncomingTransfer(
+        server.log.incoming = IncomingTransfer(
             name: name, sender: source.uid, position: .file(offset: 0), askedAt: kernel.now, progressAt: kernel.now,
             isWhole: true)
         kernel.trackTimeouts(of: server)
@@ -76,7 +77,7 @@ import Testing
 
         // Log files become full, and every flush ends at once.
         for sequence in UInt64(1)...12 {
-            kernel.logFilesClosed([
+            kernel.logs.logFilesClosed([
                 WALFileContents(
                     sequence: sequence,
                     shares: [WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 100_000)])
@@ -93,7 +94,7 @@ import Testing
         }
         #expect((server.failure == nil) == (fate == .taken))
         #expect(server.applied >= name.index)
-        #expect(!server.storage.isWritingSegments && !server.storage.isWritingSnapshot)
+        #expect(!server.log.work.isWritingSegments && !server.log.work.isWritingSnapshot)
         #expect(kernel.closedFiles.count < 12)
     }
 }

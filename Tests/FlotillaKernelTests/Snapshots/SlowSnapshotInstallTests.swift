@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -40,13 +41,13 @@ import Testing
         #expect(server.applied == fleet.server("c", on: leader)?.applied)
         // The leader keeps its log no longer than necessary.
         await files.run(milliseconds: 5_000)
-        #expect(fleet.server("c", on: leader)?.storage.isTransferring == false)
+        #expect(fleet.server("c", on: leader)?.log.isTransferring == false)
     }
 
     @Test func `a complete snapshot is not requested again`() async throws {
         files.duration = { if case .restore = $0.work { 20_000 } else { 0 } }
         fleet.heal()
-        #expect(await files.run { fleet.server("c", on: behind)?.storage.isInstalling == true })
+        #expect(await files.run { fleet.server("c", on: behind)?.log.work.isInstalling == true })
         let requests = { fleet[behind].sentToPeers.count { $0 == .snapshotRequest } }
         let first = requests()
         await files.run(milliseconds: 25_000)

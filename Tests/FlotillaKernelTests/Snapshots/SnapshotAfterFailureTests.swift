@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -60,6 +61,6 @@ import Testing
         let last = try #require(fleet.server("c", on: leader)).applied
         #expect(await files.run { server.applied >= last })
         await files.snapshot(on: behind)
-        #expect(server.storage.floor.map { $0.index >= last } == true)
+        #expect(server.log.floor.map { $0.index >= last } == true)
     }
 }

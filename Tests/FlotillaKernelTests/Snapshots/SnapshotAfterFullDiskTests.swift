@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Synchronization
@@ -58,6 +59,6 @@ import Testing
         }
         #expect(
             server.counters.snapshotsInstalled > before,
-            "two minutes later it has none: \(source.storage.outgoing)")
+            "two minutes later it has none: \(source.log.outgoing)")
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import Testing
@@ -61,12 +62,12 @@ import Testing
 
     @Test func `a member is offered a snapshot though a newer one has come before the flush for it ended`() throws {
         let first = try takeSnapshot()
-        #expect(server.storage.floor == first)
+        #expect(server.log.floor == first)
         fleet.heal()
         fleet.run(milliseconds: 2_000)
         let flushForFirst = try job { if case .flush = $0 { true } else { false } }
         let second = try takeSnapshot()
-        #expect(server.storage.floor == second)
+        #expect(server.log.floor == second)
         #expect(!fleet[behind].sentToPeers.contains(.snapshotRequest))
         try flush(flushForFirst)
         fleet.run(milliseconds: 100)
@@ -75,13 +76,13 @@ import Testing
 
     @Test func `a member is offered a newer snapshot that needs no entries`() throws {
         let first = try takeSnapshot()
-        #expect(server.storage.floor == first)
+        #expect(server.log.floor == first)
         fleet.heal()
         fleet.run(milliseconds: 2_000)
         let flush = try job { if case .flush = $0 { true } else { false } }
         end(flush, .failure(StorageError(FileSystemError(operation: "write", path: "/servers/a", errno: 28))))
         let second = try takeSnapshot(needing: 0)
-        #expect(server.storage.floor == second)
+        #expect(server.log.floor == second)
         #expect(server.table.firstIndex > first.index, "nothing is left to flush for the first one")
         fleet.run(milliseconds: 5_000)
         #expect(fleet[behind].sentToPeers.contains(.snapshotRequest))

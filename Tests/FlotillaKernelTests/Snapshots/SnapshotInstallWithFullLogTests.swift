@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Synchronization
@@ -27,7 +28,7 @@ import Testing
         files.disk(full).isFull.withLock { $0 = true }
         for sequence in UInt64(1)...3 {
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 1_000)
-            node.kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            node.kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
         }
         await files.run(milliseconds: 500)
         // The log waits for a file, and gets one only when another is released.
@@ -44,7 +45,7 @@ import Testing
         fleet.heal()
         // There is space again while a chunk of the snapshot is written.
         files.duration = { if case .writeChunk = $0.work { 20 } else { 0 } }
-        #expect(await files.run(atMost: 20_000) { server.storage.incoming != nil })
+        #expect(await files.run(atMost: 20_000) { server.log.incoming != nil })
         files.disk(full).isFull.withLock { $0 = false }
         let isReleased = await files.run(atMost: 20_000) {
             node.unsynced.contains { if case .filesReleased = $0 { true } else { false } }

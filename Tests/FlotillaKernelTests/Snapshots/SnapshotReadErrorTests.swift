@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -36,7 +37,7 @@ import Testing
         #expect(await files.put("k", "new"))
         for other in 1...3 where other != hurt { await files.snapshot(on: other) }
         let server = try #require(fleet.server("c", on: hurt))
-        refuse(try #require(fleet.server("c", on: leader)?.storage.floor).name, of: server.uid)
+        refuse(try #require(fleet.server("c", on: leader)?.log.floor).name, of: server.uid)
         fleet.heal()
         #expect(await files.run { server.counters.failedReads > 0 })
         return server
@@ -48,7 +49,7 @@ import Testing
         for sequence in UInt64(1)...12 {
             for _ in 0..<20 { await files.put("l", String(repeating: "x", count: 5_000)) }
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 100_000)
-            fleet[hurt].kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            fleet[hurt].kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
             await files.run(milliseconds: 1_000)
         }
         #expect(server.core.lastIndex == fleet.server("c", on: leader)?.core.lastIndex)
@@ -69,7 +70,7 @@ import Testing
     @Test func `a member that can't read its own snapshot is replaced when its server is deleted`() async throws {
         for number in 1...3 { await files.snapshot(on: number) }
         let old = try #require(fleet.server("c", on: hurt))
-        let name = try #require(old.storage.floor).name
+        let name = try #require(old.log.floor).name
         fleet.kill(fleet[hurt])
         try await files.restart(hurt)
         refuse(name, of: old.uid)

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaStorage
@@ -88,7 +89,7 @@ import Testing
 
         try rig.add(1)
         let repaired = rig.server.applied
-        #expect(await rig.files.run { rig.server.storage.floor?.index ?? .zero >= repaired })
+        #expect(await rig.files.run { rig.server.log.floorIndex >= repaired })
         #expect(rig.failing == [0, 0])
         #expect(rig.node.kernel.overview().servers.first?.note == "")
     }
@@ -106,7 +107,7 @@ import Testing
         try rig.add(1)
         _ = rig.client.ask(.takeSnapshot(rig.server.uid, timeoutMilliseconds: 5_000))
         try rig.add(1)
-        try #require(rig.server.storage.isWritingSnapshot)
+        try #require(rig.server.log.work.isWritingSnapshot)
         #expect(await rig.snapshot() == "done")
     }
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Foundation
@@ -43,7 +44,7 @@ import Testing
             #expect(await files.put(key, "v"))
         }
         await snapshot()
-        let damaged = try #require(source.storage.floor)
+        let damaged = try #require(source.log.floor)
         #expect(damaged.bytes > 600_000)
         files.change(damaged.name, of: source.uid, on: leader) { bytes in
             guard let found = bytes.range(of: Data("key 250 ".utf8)) else {
@@ -71,7 +72,7 @@ import Testing
             await files.snapshot(on: leader)
             await files.run(milliseconds: 4_000)
         }
-        #expect(source.storage.segments.fileBytes < 1_000_000)
+        #expect(source.log.segments.fileBytes < 1_000_000)
         files.disk(behind).isFull.withLock { $0 = false }
         #expect(await files.run(atMost: 60_000) { server.applied == source.applied })
     }
@@ -110,7 +111,7 @@ import Testing
         if isOlder { fleet.olderNodes = [fleet[behind].name] }
         fleet.delay = { _, _ in .milliseconds(125) }
         fleet.heal()
-        #expect(await files.run { server.storage.incoming != nil })
+        #expect(await files.run { server.log.incoming != nil })
         let began = fleet.now
         #expect(await files.run(atMost: 20_000) { server.counters.snapshotsInstalled == 1 })
         #expect(isOlder ? fleet.now - began > .seconds(10) : fleet.now - began < .seconds(2))

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
@@ -23,8 +24,8 @@ import Testing
         for _ in 0..<8 { _ = client.add(1, to: server.uid) }
         // As after a restart.
         let newest = Samples.snapshot(of: server.uid, 5)
-        for file in [Samples.snapshot(of: server.uid, 3), newest] { server.storage.snapshots.insert(file) }
-        server.storage.floor = newest
+        for file in [Samples.snapshot(of: server.uid, 3), newest] { server.log.snapshots.insert(file) }
+        server.log.floor = newest
         server.storage.wantsCompaction = true
         node.jobs = []
     }
@@ -53,15 +54,15 @@ import Testing
 
     @Test(arguments: [false, true])
     func `unneeded files make way for a snapshot that is received`(hasSegments: Bool) throws {
-        if hasSegments { _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...5)) }
-        server.storage.incoming = IncomingTransfer(
+        if hasSegments { _ = server.log.segments.add(Samples.segment(of: server.uid, 1...5)) }
+        server.log.incoming = IncomingTransfer(
             name: SnapshotName(index: 20, term: 1), sender: server.uid, position: .file(offset: 0), askedAt: fleet.now,
             progressAt: fleet.now)
         node.kernel.trackTimeouts(of: server)
         node.kernel.write(.file(bytes: ByteBuffer(string: "a part"), length: 1_000), for: server)
         fleet.settle()
         try failForRoom()
-        #expect(server.storage.incoming == nil)
+        #expect(server.log.incoming == nil)
         #expect(removesSnapshots)
         #expect(compacts == hasSegments)
     }

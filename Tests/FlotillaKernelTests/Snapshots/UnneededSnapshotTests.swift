@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -25,11 +26,11 @@ import Testing
         files.duration = { if case .writeChunk = $0.work { 3_000 } else { 0 } }
         fleet.heal()
         let server = try #require(fleet.server("c", on: behind))
-        #expect(await files.run { server.storage.incoming != nil })
-        let name = try #require(server.storage.incoming?.name)
+        #expect(await files.run { server.log.incoming != nil })
+        let name = try #require(server.log.incoming?.name)
         fleet[leader].kernel.transferLeadership(
             of: try #require(fleet.server("c", on: leader)), to: try #require(fleet.server("c", on: next)).uid)
         #expect(await files.run(atMost: 6_000) { server.core.commitIndex >= name.index })
-        #expect(await files.run(atMost: 4_000) { server.storage.incoming == nil })
+        #expect(await files.run(atMost: 4_000) { server.log.incoming == nil })
     }
 }

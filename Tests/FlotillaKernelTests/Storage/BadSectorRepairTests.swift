@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -21,7 +22,7 @@ import Testing
         #expect(await files.put("k", "value"))
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: leader))
-        fleet[leader].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[leader].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 500)
         if isRefused {
             let damaged = files.names(of: server.uid, on: leader).filter { $0.hasSuffix(".seg") }

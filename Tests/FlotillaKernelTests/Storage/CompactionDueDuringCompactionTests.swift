@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -14,11 +15,11 @@ import Testing
         let server = try #require(fleet.server("c", on: 1))
         let client = fleet.client(of: node)
         while server.applied < 9 { _ = client.add(1, to: server.uid) }
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...server.applied))
-        server.storage.flushed = server.applied
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...server.applied))
+        server.log.flushed = server.applied
         node.jobs = []
         for index in [5, 8] as [LogIndex] {
-            server.storage.snapshots.insert(Samples.snapshot(of: server.uid, index))
+            server.log.snapshots.insert(Samples.snapshot(of: server.uid, index))
             node.kernel.floorIsDurable(server, index)
             fleet.settle()
         }

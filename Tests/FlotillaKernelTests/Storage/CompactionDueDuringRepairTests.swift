@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -17,13 +18,13 @@ import Testing
         let client = fleet.client(of: node)
         for _ in 0..<8 { _ = client.add(1, to: server.uid) }
         #expect(server.applied > 8)
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...server.applied))
-        server.storage.flushed = server.applied
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...server.applied))
+        server.log.flushed = server.applied
         node.jobs = []
         #expect(node.kernel.repair(server, segment: 1))
         fleet.settle()
         let search = try #require(node.jobs.first)
-        server.storage.snapshots.insert(Samples.snapshot(of: server.uid, 8))
+        server.log.snapshots.insert(Samples.snapshot(of: server.uid, 8))
         node.kernel.floorIsDurable(server, 8)
         fleet.cut(fleet[1], fleet[2])
         fleet.settle()
@@ -31,7 +32,7 @@ import Testing
         node.kernel.jobEnded(
             StorageOutcome(number: search.number, server: server.uid, result: .success(.examined([9]))))
         fleet.settle()
-        #expect(server.storage.repair != nil)
+        #expect(server.log.repair != nil)
         #expect(
             node.jobs.contains { if case .compact = $0.work { true } else { false } },
             "nothing else may happen to the server for a long time")

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -20,8 +21,8 @@ import Testing
         let value = String(repeating: "v", count: 10_000)
         for number in 0..<10 { #expect(await files.put("k\(number)", value)) }
         let server = try #require(fleet.server("c", on: 1))
-        fleet[1].kernel.startFlush(of: server, through: server.core.durableIndex)
-        #expect(await files.run { server.storage.flushed == server.core.lastIndex })
+        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
+        #expect(await files.run { server.log.flushed == server.core.lastIndex })
         let unread = files.names(of: server.uid, on: 1).filter { $0.hasSuffix(".seg") }
         #expect(!unread.isEmpty)
         files.disk(1).refuse { path in unread.contains { path.hasSuffix($0) } ? 5 : nil }

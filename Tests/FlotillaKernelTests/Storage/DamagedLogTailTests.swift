@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -34,13 +35,13 @@ import Testing
         for number in 0..<8 { #expect(await files.put("k", "value \(number)")) }
         await files.run(milliseconds: 1_500)
         let server = try #require(fleet.server("c", on: hurt))
-        fleet[hurt].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         await files.snapshot(on: hurt)
         // The other member writes only the entries that its snapshot needs into segments.
         await files.snapshot(on: other)
         let second = try #require(fleet.server("c", on: other))
-        fleet[other].kernel.startFlush(of: second, through: second.core.durableIndex)
+        fleet[other].kernel.logs.flush(second, through: second.core.durableIndex)
         await files.run(milliseconds: 100)
         files.flipBit(ofEntry: "value 3", of: uid, on: hurt)
         try await files.restart(behind)

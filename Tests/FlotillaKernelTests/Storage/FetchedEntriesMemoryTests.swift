@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -25,8 +26,8 @@ import Testing
 
     private func flush(_ number: Int) async throws {
         let server = try #require(fleet.server("c", on: number))
-        fleet[number].kernel.startFlush(of: server, through: server.core.durableIndex)
-        #expect(await files.run { server.storage.flushed == server.core.lastIndex })
+        fleet[number].kernel.logs.flush(server, through: server.core.durableIndex)
+        #expect(await files.run { server.log.flushed == server.core.lastIndex })
     }
 
     @Test func `a leader releases them once the follower that was down has them`() async throws {
@@ -38,7 +39,7 @@ import Testing
         #expect(await files.run { server.applied == source.applied })
         #expect(source.counters.entriesFetched > 0, "they were not in memory")
         await files.run(milliseconds: 2_500)
-        #expect(source.storage.fetched.isEmpty)
+        #expect(source.segmentReads.fetched.isEmpty)
     }
 
     @Test func `a restarted member releases them once its machine has applied them`() async throws {
@@ -51,6 +52,6 @@ import Testing
         #expect(await files.run { server.applied == source.applied })
         #expect(server.counters.entriesFetched > 0, "they were not in memory")
         await files.run(milliseconds: 2_500)
-        #expect(server.storage.replay.isEmpty)
+        #expect(server.segmentReads.replay.isEmpty)
     }
 }

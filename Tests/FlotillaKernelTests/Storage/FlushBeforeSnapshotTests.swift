@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import Testing
@@ -31,7 +32,7 @@ import Testing
 
     private func closeFile(_ sequence: UInt64, with bytes: Int) {
         let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: bytes)
-        kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+        kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
         fleet.settle()
     }
 
@@ -75,7 +76,7 @@ import Testing
         let segment = Samples.segment(of: server.uid, last...last, number: order.number)
         kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
         fleet.settle()
-        #expect(server.storage.flushed == last)
+        #expect(server.log.flushed == last)
         #expect(!server.storage.filesInUse.contains(file) || server.storage.wantsCompaction == false)
         #expect(server.table.contains(file.index))
     }
@@ -90,7 +91,7 @@ import Testing
 
     /// Otherwise the entries that were truncated would be in the log again after a restart.
     @Test func `a log file stays while only it has a record of the truncation of entries in segments`() throws {
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...100), truncatedFrom: 1)
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...100), truncatedFrom: 1)
         func isReleased() -> Bool {
             fleet[1].log.contains { if case .filesReleased = $0 { true } else { false } }
         }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -16,15 +17,15 @@ import Testing
         let files = try await FleetFiles(fleet)
         #expect(await files.put("k", "old"))
         let server = try #require(fleet.server("c", on: 1))
-        fleet[1].kernel.startFlush(of: server, through: server.core.durableIndex)
-        #expect(await files.run { server.storage.flushed == server.core.lastIndex })
+        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
+        #expect(await files.run { server.log.flushed == server.core.lastIndex })
         let old = try #require(files.names(of: server.uid, on: 1).first { $0.hasSuffix(".seg") })
         #expect(await files.put("k", "new"))
-        server.storage.isWritingSegments = true
+        server.log.work.isWritingSegments = true
         await files.snapshot(on: 1)
         #expect(await files.run { server.storage.wantsCompaction })
-        server.storage.isWritingSegments = false
-        fleet[1].kernel.retryWritesAt = fleet.now
+        server.log.work.isWritingSegments = false
+        fleet[1].kernel.logs.nextWriteRetry = fleet.now
         #expect(await files.run { !files.names(of: server.uid, on: 1).contains(old) })
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import Testing
@@ -14,7 +15,7 @@ import Testing
             WALFileContents.Share(server: $0.uid, last: $0.last, bytes: 1_000)
         }
         for sequence in UInt64(1)...2 {
-            node.kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
+            node.kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
         }
         #expect(!isReleased(node))
         node.status.limitReached = true

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -39,16 +40,16 @@ import Testing
 
     @Test func `the next start keeps the entry that the leader has sent`() throws {
         try #require(server.applied >= 9)
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 4...6))
-        server.storage.flushed = 6
-        server.storage.floor = Samples.snapshot(of: server.uid, 6)
-        #expect(node.kernel.fillGaps(of: server))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 4...6))
+        server.log.flushed = 6
+        server.log.floor = Samples.snapshot(of: server.uid, 6)
+        #expect(node.kernel.logs.fillGaps(of: server))
         fleet.settle()
         let search = try nextJob()
         fleet.cut(fleet[1], fleet[2])
         end(search, with: .examined([2]))
 
-        node.kernel.startFlush(of: server, through: 9)
+        node.kernel.logs.flush(server, through: 9)
         fleet.settle()
         let flush = try nextJob()
         guard case .flush(let flushOrder) = flush.work else {
@@ -56,8 +57,8 @@ import Testing
             return
         }
         end(flush, with: .flushed([Samples.segment(of: server.uid, 7...9, number: flushOrder.number)]))
-        server.storage.floor = Samples.snapshot(of: server.uid, 9)
-        server.storage.wantsCompaction = true
+        server.log.floor = Samples.snapshot(of: server.uid, 9)
+        server.log.wantsCompaction = true
         node.kernel.compactIfDue(server)
         fleet.settle()
         let compaction = try nextJob()
@@ -84,10 +85,10 @@ import Testing
         filled.kind = .compacted(replaces: order.number...order.number)
         filled.hiding = .nothing
         end(repair, with: .filled([filled]))
-        #expect(server.storage.segments.lookUp(2) == filled)
+        #expect(server.log.segments.lookUp(2) == filled)
         // A start reads the segments in this order.
         var loaded = LoadedSegments(uid: server.uid)
-        for segment in server.storage.segments.segments.sorted(by: { $0.number > $1.number }) {
+        for segment in server.log.segments.segments.sorted(by: { $0.number > $1.number }) {
             _ = loaded.addFile(segment.number, segment, [])
         }
         #expect(loaded.set.lookUp(2) == filled)

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import Synchronization
@@ -25,7 +26,7 @@ import Testing
         files.disk(2).isFull.withLock { $0 = true }
         try await files.restart(2)
         let share = WALFileContents.Share(server: server.uid, last: last, bytes: 100)
-        fleet[2].kernel.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        fleet[2].kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         #expect(await files.run { fleet.server("c", on: 2) == nil })
         await files.run(milliseconds: 3_000)
         let isReleased = { fleet[2].log.contains { if case .filesReleased = $0 { true } else { false } } }

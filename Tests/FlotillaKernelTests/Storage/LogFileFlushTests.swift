@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaStorage
 import FlotillaWire
@@ -32,7 +33,7 @@ import Testing
         let servers = kernel.hostedServers.sorted { $0.uid < $1.uid }
         func close(_ sequence: UInt64, with part: ArraySlice<HostedServer>) {
             let shares = part.map { WALFileContents.Share(server: $0.uid, last: $0.core.durableIndex, bytes: 1) }
-            kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
+            kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
             fleet.settle()
         }
         func flush(_ server: HostedServer) throws {
@@ -73,11 +74,11 @@ import Testing
             let server = sequence + ownFiles > 4 ? busy : other
             let share = WALFileContents.Share(
                 server: server.uid, last: server.core.durableIndex, bytes: configuration.snapshotBytes)
-            kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
             fleet.settle()
         }
         #expect(kernel.closedFiles.count == 4)
-        #expect(busy.storage.isWritingSegments == isFlushed)
+        #expect(busy.log.work.isWritingSegments == isFlushed)
     }
 
     @Test(arguments: [(1_000, false), (64 << 20, true)])
@@ -91,7 +92,7 @@ import Testing
             WALFileContents.Share(server: ServerUID(high: .max, low: .max), last: 1, bytes: otherBytes),
         ]
         let before = fleet[1].log.count
-        kernel.logFilesClosed([WALFileContents(sequence: 1, shares: shares)])
+        kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: shares)])
         fleet.settle()
         let rewritten = fleet[1].log.dropFirst(before).reduce(0) { count, record in
             if case .entries(let entries) = record { count + Int(entries.count) } else { count }
@@ -117,14 +118,14 @@ import Testing
             for server in servers { _ = client.submit([command], to: server.uid) }
             fleet.settle()
             let shares = servers.map { WALFileContents.Share(server: $0.uid, last: $0.core.durableIndex, bytes: 1) }
-            kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
+            kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: shares)])
             fleet.settle()
             while let job = fleet[1].jobs.popLast() {
                 guard case .flush = job.work, let place = servers.firstIndex(where: { $0.uid == job.server }) else {
                     continue
                 }
                 flushes[place].append(sequence)
-                let range = servers[place].storage.flushed.next...servers[place].core.durableIndex
+                let range = servers[place].log.flushed.next...servers[place].core.durableIndex
                 let segment = Samples.segment(of: job.server, range, number: sequence)
                 kernel.jobEnded(
                     StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Synchronization
@@ -34,10 +35,10 @@ import Testing
         for other in 1...3 where other != behind { await files.snapshot(on: other) }
         files.duration = { if case .writeChunk = $0.work { 3_000 } else { 0 } }
         fleet.heal()
-        #expect(await files.run { server.storage.incoming != nil })
+        #expect(await files.run { server.log.incoming != nil })
         // Other clusters fill the log meanwhile.
         let share = WALFileContents.Share(server: server.uid, last: held, bytes: 10_000)
-        node.kernel.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.hasPromptDisk = false
         node.status.waitingForFile = true
         node.status.limitReached = true
@@ -74,7 +75,7 @@ import Testing
         let server = try #require(fleet.server("c", on: follower))
         files.duration = { if case .flush = $0.work { 3_000 } else { 0 } }
         let share = WALFileContents.Share(server: server.uid, last: server.core.lastIndex + 300, bytes: 100_000)
-        node.kernel.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.hasPromptDisk = false
         #expect(await files.put("l", value))
         try #require(await files.run { server.core.lastIndex > server.core.durableIndex })
@@ -104,13 +105,13 @@ import Testing
         for other in 1...3 where other != behind { await files.snapshot(on: other) }
         files.duration = { if case .writeChunk = $0.work { 20_000 } else { 0 } }
         fleet.heal()
-        #expect(await files.run { server.storage.incoming != nil })
+        #expect(await files.run { server.log.incoming != nil })
         let share = WALFileContents.Share(server: server.uid, last: held, bytes: 10_000)
-        node.kernel.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.status.limitReached = true
         node.kernel.walCompleted([], status: node.status)
         #expect(await files.run(atMost: 3_000) { releases(node) == [2] })
-        #expect(server.storage.incoming != nil, "the transfer goes on")
+        #expect(server.log.incoming != nil, "the transfer goes on")
     }
 
     /// The entries behind those that are being written must not keep their log file for the whole transfer either.
@@ -138,13 +139,13 @@ import Testing
             default: 0
             }
         }
-        node.kernel.startFlush(of: server, through: LogIndex(1))
+        node.kernel.logs.flush(server, through: LogIndex(1))
         fleet.heal()
-        #expect(await files.run(atMost: 15_000) { server.storage.incoming != nil })
+        #expect(await files.run(atMost: 15_000) { server.log.incoming != nil })
         let share = WALFileContents.Share(server: uid, last: held, bytes: 10_000)
-        node.kernel.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         #expect(await files.run(atMost: 10_000) { releases(node) == [2] })
-        #expect(server.storage.incoming != nil, "the transfer goes on")
+        #expect(server.log.incoming != nil, "the transfer goes on")
     }
 
     /// The log has three files in all, and two of them should be ready to be filled. So a single released file is not
@@ -161,7 +162,7 @@ import Testing
         files.duration = { if case .flush = $0.work { 1_000 } else { 0 } }
         func close(_ sequence: UInt64, _ server: HostedServer) {
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 1_000)
-            node.kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            node.kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
         }
         node.status.limitReached = true
         node.kernel.walCompleted([], status: node.status)
@@ -188,7 +189,7 @@ import Testing
         let server = try #require(fleet.server("c", on: full))
         files.disk(full).isFull.withLock { $0 = true }
         let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 10_000)
-        node.kernel.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.hasPromptDisk = false
         #expect(await files.put("l", "v"))
         node.status.waitingForFile = true

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -18,8 +19,8 @@ import Testing
         fleet = try KernelFleet(1, configuration: configuration)
         try fleet.start("c", on: [1])
         server = try #require(fleet.server("c", on: 1))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...9))
-        server.storage.floor = SnapshotFile(
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9))
+        server.log.floor = SnapshotFile(
             directory: SnapshotDirectory(path: "/servers", server: server.uid, cluster: .none), kind: .snapshot,
             index: 9, term: 1, bytes: 100, liveCount: 1)
         fleet[1].jobs = []
@@ -53,7 +54,7 @@ import Testing
     @Test func `segments are rewritten while a client reads the snapshot`() throws {
         #expect(try !compact())
         let link = try #require(fleet.client(of: fleet[1]).link)
-        server.storage.archiveReads[link] = OutgoingTransfer(at: fleet.now, file: server.storage.floor)
+        server.storage.archiveReads[link] = OutgoingTransfer(at: fleet.now, file: server.log.floor)
         fleet[1].kernel.trackTimeouts(of: server)
         #expect(try compact())
     }
@@ -71,12 +72,12 @@ import Testing
     @Test(arguments: [false, true])
     func `segments are rewritten though a member waits for a flush that has found no room`(isOlder: Bool) throws {
         #expect(try !compact())
-        let offered = isOlder ? Samples.snapshot(of: server.uid, 5) : server.storage.floor
+        let offered = isOlder ? Samples.snapshot(of: server.uid, 5) : server.log.floor
         var transfer = OutgoingTransfer(at: fleet.now, file: offered)
         transfer.awaitsFlush = true
-        server.storage.outgoing[ServerUID(high: 9, low: 9)] = transfer
+        server.log.outgoing[ServerUID(high: 9, low: 9)] = transfer
         fleet[1].kernel.trackTimeouts(of: server)
-        fleet[1].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
         fleet.settle()
         let flush = try #require(fleet[1].jobs.first)
         fleet[1].jobs = []
@@ -99,7 +100,7 @@ import Testing
         fleet[1].kernel.jobEnded(
             StorageOutcome(number: first.number, server: server.uid, result: .success(.compacted(outcome))))
         fleet.settle()
-        #expect(!server.storage.isWritingSegments && fleet[1].jobs.isEmpty)
+        #expect(!server.log.work.isWritingSegments && fleet[1].jobs.isEmpty)
         fleet.run(milliseconds: 300)
         #expect(try endCompaction(), "it continues to rewrite segments")
     }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Foundation
@@ -30,7 +31,7 @@ import Testing
             #expect(await files.put(key, "value \(key)"))
             for number in 0..<8 { #expect(await files.put("x", "\(number)")) }
             await files.run(milliseconds: 100)
-            fleet[hurt].kernel.startFlush(of: server, through: server.core.durableIndex)
+            fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
             await files.run(milliseconds: 100)
         }
         await files.snapshot(on: hurt)

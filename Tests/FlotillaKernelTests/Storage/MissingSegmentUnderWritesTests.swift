@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -19,7 +20,7 @@ import Testing
         #expect(await files.put("k", "value"))
         await files.run(milliseconds: 500)
         let server = try #require(fleet.server("c", on: hurt))
-        fleet[hurt].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         await files.snapshot(on: hurt)
         fleet.kill(fleet[hurt])

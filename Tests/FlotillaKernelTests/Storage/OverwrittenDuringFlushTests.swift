@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
@@ -41,14 +42,14 @@ import Testing
         node.status.waitingForFile = true
         node.status.limitReached = true
         let share = WALFileContents.Share(server: server.uid, last: last, bytes: 10_000)
-        node.kernel.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.kernel.walCompleted([], status: node.status)
         await files.run(milliseconds: 100)
         if isOverwritten { fleet.heal() }
         await files.run(milliseconds: 60_000)
         #expect(
             releases(node) == [2],
-            "a minute later the log still waits: flushed \(server.storage.flushed), last \(server.core.lastIndex), durable \(server.core.durableIndex), open cut \(server.storage.hasUnwrittenTruncation), was \(last)"
+            "a minute later the log still waits: flushed \(server.log.flushed), last \(server.core.lastIndex), durable \(server.core.durableIndex), open cut \(server.storage.hasUnwrittenTruncation), was \(last)"
         )
     }
 

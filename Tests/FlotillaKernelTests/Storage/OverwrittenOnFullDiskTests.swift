@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
@@ -44,7 +45,7 @@ import Testing
         node.status.waitingForFile = true
         node.status.limitReached = true
         let share = WALFileContents.Share(server: server.uid, last: last, bytes: 10_000)
-        node.kernel.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
+        node.kernel.logs.logFilesClosed([WALFileContents(sequence: 1, shares: [share])])
         node.kernel.walCompleted([], status: node.status)
         await files.run(milliseconds: 1_000)
         if commands > 0 { fleet.heal() }
@@ -53,7 +54,7 @@ import Testing
         await files.run(milliseconds: 60_000)
         #expect(
             releases(node) == [2],
-            "a minute after there is room the log still waits: flushed \(server.storage.flushed), last \(server.core.lastIndex), durable \(server.core.durableIndex), open cut \(server.storage.hasUnwrittenTruncation), was \(last), failure \(String(describing: node.failure))"
+            "a minute after there is room the log still waits: flushed \(server.log.flushed), last \(server.core.lastIndex), durable \(server.core.durableIndex), open cut \(server.storage.hasUnwrittenTruncation), was \(last), failure \(String(describing: node.failure))"
         )
     }
 

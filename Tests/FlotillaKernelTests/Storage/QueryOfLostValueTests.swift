@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -21,7 +22,7 @@ import Testing
         await files.run(milliseconds: 500)
         for number in 1...3 {
             let server = try #require(fleet.server("c", on: number))
-            fleet[number].kernel.startFlush(of: server, through: server.core.durableIndex)
+            fleet[number].kernel.logs.flush(server, through: server.core.durableIndex)
             await files.snapshot(on: number)
         }
         await files.run(milliseconds: 1_000)

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -41,7 +42,7 @@ import Testing
         await files.run(milliseconds: 7_000)
         #expect(servers.allSatisfy { $0.counters.reclaims == 0 }, "all is live")
         for number in 2..<80 { try await submit(KeyValue.Command.delete(KeyValue.Key("k\(number)")), files) }
-        #expect(await files.run { servers.allSatisfy { $0.storedBytes < 3 * 41_000 } })
+        #expect(await files.run { servers.allSatisfy { $0.log.storedBytes < 3 * 41_000 } })
         for node in 1...3 { #expect(await files.get("k1", on: node) == Self.value) }
         await files.run(milliseconds: 5_000)
         #expect(servers.allSatisfy { $0.storage.round == nil }, "nothing is left to do")
@@ -52,12 +53,12 @@ import Testing
         let server = try #require(files.fleet.server("c", on: 1))
         for number in 0..<60 { #expect(await files.put("\(number)" + String(repeating: "k", count: 300), "v")) }
         for _ in 0..<6 {
-            server.storage.wantsCheckpoint = true
+            server.wantsCheckpoint = true
             #expect(await files.put("k", "v"))
-            #expect(await files.run { !server.storage.wantsCheckpoint })
+            #expect(await files.run { !server.wantsCheckpoint })
         }
-        #expect(server.storage.snapshots.checkpoints.count >= 4)
-        #expect(await files.run { server.storage.snapshots.checkpoints.isEmpty })
+        #expect(server.log.snapshots.checkpoints.count >= 4)
+        #expect(await files.run { server.log.snapshots.checkpoints.isEmpty })
     }
 
     @Test func `a server gives space back after a restart`() async throws {
@@ -66,8 +67,8 @@ import Testing
         files.fleet.kill(files.fleet[1])
         try await files.restart(1)
         let server = try #require(files.fleet.server("c", on: 1))
-        #expect(server.storedBytes > 400_000)
-        #expect(await files.run { server.storedBytes < 3 * 20_000 })
+        #expect(server.log.storedBytes > 400_000)
+        #expect(await files.run { server.log.storedBytes < 3 * 20_000 })
         #expect(await files.get("k", on: 1) == Self.value)
     }
 
@@ -76,14 +77,14 @@ import Testing
         let files = try await started(interval: .seconds(60))
         let old = try #require(files.fleet.server("c", on: 1))
         for number in 0..<20 { #expect(await files.put(number == 0 ? "kept" : "k", Self.value)) }
-        files.fleet[1].kernel.startFlush(of: old, through: old.applied)
+        files.fleet[1].kernel.logs.flush(old, through: old.applied)
         await files.run(milliseconds: 1_100)
         if hasSnapshot { await files.snapshot(on: 1) }
-        try #require(old.storage.segments.fileBytes > 400_000)
+        try #require(old.log.segments.fileBytes > 400_000)
         files.fleet.kill(files.fleet[1])
         try await files.restart(1)
         let server = try #require(files.fleet.server("c", on: 1))
-        #expect(await files.run(atMost: hasSnapshot ? 500 : 6_000) { server.storedBytes < 3 * 20_000 })
+        #expect(await files.run(atMost: hasSnapshot ? 500 : 6_000) { server.log.storedBytes < 3 * 20_000 })
         #expect(await files.get("kept", on: 1) == Self.value)
     }
 
@@ -95,7 +96,7 @@ import Testing
         for _ in 0..<36 {
             for name in names { #expect(await files.put("k", Self.value, of: name)) }
             await files.run(milliseconds: 1_000)
-            most = max(most, files.fleet[1].kernel.hostedServers.reduce(0) { $0 + $1.storedBytes })
+            most = max(most, files.fleet[1].kernel.hostedServers.reduce(0) { $0 + $1.log.storedBytes })
         }
         #expect(most < 10 << 20, "two rounds and a second, of 14 MB")
     }
@@ -107,7 +108,7 @@ import Testing
         #expect(await files.run { server.storage.round != nil })
         let before = server.applied
         for _ in 0..<10 { #expect(await files.put("k", Self.value)) }
-        #expect(await files.run { server.storage.floor?.index == server.applied })
+        #expect(await files.run { server.log.floor?.index == server.applied })
         #expect(server.core.logTerms.baseIndex == before)
     }
 
@@ -116,12 +117,12 @@ import Testing
         let server = try #require(files.fleet.server("c", on: 1))
         // As if the state had been large.
         let large = SnapshotFile(
-            directory: server.storage.snapshots.directory, kind: .snapshot, index: 1, term: 1, bytes: 1 << 20,
+            directory: server.log.snapshots.directory, kind: .snapshot, index: 1, term: 1, bytes: 1 << 20,
             liveCount: 0)
-        server.storage.snapshots.insert(large)
-        server.storage.floor = large
+        server.log.snapshots.insert(large)
+        server.log.floor = large
         _ = files.fleet.client(of: files.fleet[1]).add(1, to: server.uid)
-        #expect(await files.run { server.storage.floor?.index == server.applied })
+        #expect(await files.run { server.log.floor?.index == server.applied })
     }
 
     @Test func `the estimate of a store is near what it needs`() async throws {
@@ -129,8 +130,8 @@ import Testing
         let server = try #require(files.fleet.server("c", on: 1))
         for number in 0..<200 { #expect(await files.put("\(number)" + String(repeating: "k", count: 300), "v")) }
         await files.snapshot(on: 1)
-        files.fleet[1].kernel.startFlush(of: server, through: server.applied)
+        files.fleet[1].kernel.logs.flush(server, through: server.applied)
         #expect(await files.run { server.table.isEmpty })
-        #expect((9...11).contains(10 * server.storedBytes / server.liveBytes))
+        #expect((9...11).contains(10 * server.log.storedBytes / server.liveBytes))
     }
 }

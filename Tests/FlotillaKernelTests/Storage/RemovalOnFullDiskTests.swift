@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -26,13 +27,13 @@ import Testing
         fleet[1].jobs = []
         if areSnapshots {
             let newest = Samples.snapshot(of: server.uid, 9)
-            for file in [Samples.snapshot(of: server.uid, 5), newest] { server.storage.snapshots.insert(file) }
-            server.storage.floor = newest
+            for file in [Samples.snapshot(of: server.uid, 5), newest] { server.log.snapshots.insert(file) }
+            server.log.floor = newest
             kernel.removeObsoleteSnapshots(of: server)
         } else {
             var outcome = CompactionOutcome()
             outcome.needless = [1]
-            server.storage.isWritingSegments = true
+            server.log.work.isWritingSegments = true
             kernel.compacted(outcome, for: server)
         }
         fleet.settle()
@@ -42,7 +43,7 @@ import Testing
             let error = StorageError(FileSystemError(operation: "remove", path: "/servers/a", errno: 28))
             kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .failure(error)))
             fleet.settle()
-            #expect(!server.storage.isWritingSegments, "other jobs do not wait for that")
+            #expect(!server.log.work.isWritingSegments, "other jobs do not wait for that")
             #expect(removals(fleet[1]).isEmpty, "not at once")
             fleet.run(milliseconds: 1_100)
         }

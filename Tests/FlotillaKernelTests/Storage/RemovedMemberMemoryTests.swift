@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
@@ -45,8 +46,8 @@ import Testing
         #expect(await files.run { removed.core.isRemoved })
         #expect(removed.core.commitIndex < removed.core.lastIndex)
 
-        fleet[3].kernel.startFlush(of: removed, through: removed.core.lastIndex)
-        #expect(await files.run { removed.storage.flushed == removed.core.lastIndex })
+        fleet[3].kernel.logs.flush(removed, through: removed.core.lastIndex)
+        #expect(await files.run { removed.log.flushed == removed.core.lastIndex })
         #expect(fleet[3].kernel.bytesInMemory == 0)
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -30,10 +31,10 @@ import Testing
         await files.run(milliseconds: 100)
         for number in 0..<6 { #expect(await files.put("l", "more \(number)")) }
         await files.run(milliseconds: 200)
-        fleet[hurt].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 3_000)
-        let floor = try #require(server.storage.floor)
-        let last = server.storage.flushed
+        let floor = try #require(server.log.floor)
+        let last = server.log.flushed
         #expect(last > floor.index)
 
         fleet.kill(fleet[hurt])

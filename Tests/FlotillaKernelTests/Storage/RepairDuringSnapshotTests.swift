@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -19,8 +20,8 @@ import Testing
         fleet.run(milliseconds: 200)
         let node = fleet[leader % 3 + 1]
         let server = try #require(fleet.server("c", on: leader % 3 + 1))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...6))
-        server.storage.flushed = 6
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
+        server.log.flushed = 6
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         var snapshots = 0

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -20,8 +21,8 @@ import Testing
         fleet.run(milliseconds: 200)
         node = fleet[leader % 3 + 1]
         server = try #require(fleet.server("c", on: leader % 3 + 1))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...6))
-        server.storage.flushed = 6
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
+        server.log.flushed = 6
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
     }
@@ -35,7 +36,7 @@ import Testing
         try #require(keepReading() == 1)
         _ = try fleet.add(1, at: leader)
         #expect(keepReading() == 1)
-        #expect(server.storage.floor?.index == server.applied)
+        #expect(server.log.floor?.index == server.applied)
     }
 
     @Test func `the pause between such snapshots grows`() throws {
@@ -49,8 +50,8 @@ import Testing
     @Test func `the repair of another segment gets its turn`() throws {
         _ = try fleet.add(1, at: leader)
         _ = keepReading(seconds: 1)
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 7...7, number: 2))
-        server.storage.flushed = 7
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 7...7, number: 2))
+        server.log.flushed = 7
         #expect(node.kernel.repair(server, segment: 2))
         _ = keepReading(seconds: 15)
         #expect(node.events.contains { if case .repairBegan(_, segment: 2) = $0 { true } else { false } })

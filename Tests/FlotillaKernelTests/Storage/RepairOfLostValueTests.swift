@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -20,9 +21,9 @@ import Testing
         let node = fleet[leader % 3 + 1]
         let third = fleet[(leader + 1) % 3 + 1]
         let server = try #require(fleet.server("c", on: leader % 3 + 1))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...3))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
-        server.storage.flushed = 6
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...3))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
+        server.log.flushed = 6
         // A snapshot would not help: the value is live, or the last snapshot has all that was applied.
         server.suspendSnapshots()
         try fleet.releaseAppliedEntries(of: "c")

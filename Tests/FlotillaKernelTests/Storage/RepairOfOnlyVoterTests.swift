@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -19,8 +20,8 @@ import Testing
         client = fleet.client(of: fleet[1])
         #expect(client.add(1, 2, 3, 4, 5, to: server.uid).count == 5)
         fleet.run(milliseconds: 200)
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...6))
-        server.storage.flushed = 6
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
+        server.log.flushed = 6
         server.table.release(through: 6)
         for node in fleet.nodes { node.jobs = [] }
         _ = try fleet[1].kernel.addMember(

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Foundation
@@ -32,7 +33,7 @@ import Testing
         await files.run(milliseconds: 100)
         for number in 1...3 {
             let server = try #require(fleet.server("c", on: number))
-            fleet[number].kernel.startFlush(of: server, through: server.core.durableIndex)
+            fleet[number].kernel.logs.flush(server, through: server.core.durableIndex)
         }
         await files.run(milliseconds: 100)
     }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -23,7 +24,7 @@ import Testing
         // The others have the value in a segment of its own, which goes when the value is overwritten.
         for number in 1...3 where number != hurt {
             let other = try #require(fleet.server("c", on: number))
-            fleet[number].kernel.startFlush(of: other, through: other.core.durableIndex)
+            fleet[number].kernel.logs.flush(other, through: other.core.durableIndex)
         }
         await files.run(milliseconds: 100)
         // The next commands are applied while the snapshot is written, and one segment gets all.
@@ -33,7 +34,7 @@ import Testing
         #expect(await files.put("l", "more"))
         #expect(await files.put("a", "new"))
         await files.run(milliseconds: 200)
-        fleet[hurt].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 3_000)
         files.duration = { _ in 0 }
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -22,9 +23,9 @@ import Testing
         let third = damaged % 3 + 1
         let node = fleet[damaged]
         let server = try #require(fleet.server("c", on: damaged))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...3))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
-        server.storage.flushed = 6
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...3))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
+        server.log.flushed = 6
         server.suspendSnapshots()
         for number in 1...3 {
             let other = try #require(fleet.server("c", on: number))
@@ -46,12 +47,12 @@ import Testing
                     answer(job, on: other)
                 }
             }
-            nobodySince = server.storage.repair?.nobodySince ?? nobodySince
+            nobodySince = server.log.repair?.nobodySince ?? nobodySince
             if nobodySince != nil, fleet[third].isRunning { fleet.kill(fleet[third]) }
         }
         #expect(
             isSecondMadeGood,
-            "90 s later the leader was not asked for segment 2; nobodySince \(String(describing: server.storage.repair?.nobodySince)), now \(fleet.now), wants \(String(describing: server.storage.nextRepair))"
+            "90 s later the leader was not asked for segment 2; nobodySince \(String(describing: server.log.repair?.nobodySince)), now \(fleet.now), wants \(String(describing: server.storage.nextRepair))"
         )
     }
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
@@ -25,11 +26,11 @@ import Testing
         fleet.kill(fleet[(leader + 1) % 3 + 1])
         for node in fleet.nodes { node.jobs = [] }
         if isGone {
-            server.storage.floor = Samples.snapshot(of: server.uid, 6)
-            #expect(node.kernel.fillGaps(of: server))
+            server.log.floor = Samples.snapshot(of: server.uid, 6)
+            #expect(node.kernel.logs.fillGaps(of: server))
         } else {
-            _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...6))
-            server.storage.flushed = 6
+            _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
+            server.log.flushed = 6
             #expect(node.kernel.repair(server, segment: 1))
         }
 

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -25,7 +26,7 @@ import Testing
         // One member flushes its log, the leader compacts its own after a snapshot, and the late member receives that
         // snapshot.
         let server = try #require(fleet.server("c", on: hurt))
-        fleet[hurt].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[hurt].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 100)
         await files.snapshot(on: leader)
         fleet.heal()
@@ -43,7 +44,7 @@ import Testing
             guard let server = fleet.server("c", on: hurt) else { break }
             for _ in 0..<20 { await files.put("l", String(repeating: "x", count: 5_000)) }
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 100_000)
-            fleet[hurt].kernel.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
+            fleet[hurt].kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
             await files.run(milliseconds: 1_000)
             waiting = fleet[hurt].kernel.closedFiles.count
         }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
@@ -28,8 +29,8 @@ import Testing
         let server = try #require(fleet.server("c", on: follower))
         self.server = server
         #expect(server.core.commitIndex >= 6)
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...6))
-        server.storage.flushed = 6
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
+        server.log.flushed = 6
         for node in fleet.nodes { node.jobs = [] }
     }
 
@@ -51,11 +52,11 @@ import Testing
             return
         }
         #expect(order.slice.range == 1...6 && order.through == .zero)
-        #expect(server.storage.isWritingSegments)
+        #expect(server.log.work.isWritingSegments)
     }
 
     private var repaired: Segment {
-        var segment = Samples.segment(of: server.uid, 1...6, number: server.storage.segments.nextNumber)
+        var segment = Samples.segment(of: server.uid, 1...6, number: server.log.segments.nextNumber)
         segment.kind = .compacted(replaces: 1...1)
         return segment
     }
@@ -72,13 +73,13 @@ import Testing
         #expect(entries == expected)
         let segment = repaired
         try end(on: node, with: .success(.repaired(segment)))
-        #expect(server.storage.segments.segments == [segment])
+        #expect(server.log.segments.segments == [segment])
         guard case .removeSegments([1])? = node.jobs.first?.work else {
             Issue.record("the damaged file stays: \(node.jobs)")
             return
         }
         try end(on: node, with: .success(.done))
-        #expect(!server.storage.isWritingSegments && server.storage.repair == nil)
+        #expect(!server.log.work.isWritingSegments && server.log.repair == nil)
         #expect(server.counters.entriesRepaired == 2)
         #expect(node.events.contains(.repairEnded(server.creation.id, entries: 2)))
     }
@@ -87,8 +88,8 @@ import Testing
     func `a repair that waits for a snapshot begins when the transfer ends`(isFailure: Bool) throws {
         let kernel = node.kernel
         kernel.wantSnapshot(90, term: server.core.term, of: server, from: ServerUID(high: 9, low: 1))
-        #expect(kernel.repair(server, segment: try #require(server.storage.segments.segments.first).number))
-        #expect(server.storage.repair == nil)
+        #expect(kernel.repair(server, segment: try #require(server.log.segments.segments.first).number))
+        #expect(server.log.repair == nil)
         if isFailure {
             kernel.write(.file(bytes: ByteBuffer(string: "12345"), length: 5), for: server)
             fleet.settle()
@@ -96,7 +97,7 @@ import Testing
         } else {
             kernel.abandonTransfer(of: server)
         }
-        #expect(server.storage.incoming == nil && server.storage.repair != nil)
+        #expect(server.log.incoming == nil && server.log.repair != nil)
     }
 
     @Test func `if a member lacks the entry, another one is asked`() throws {
@@ -124,7 +125,7 @@ import Testing
             let other = try #require(fleet.server("c", on: number))
             guard other !== server else { continue }
             other.table.release(through: other.applied)
-            _ = other.storage.segments.add(Samples.segment(of: other.uid, 1...6))
+            _ = other.log.segments.add(Samples.segment(of: other.uid, 1...6))
         }
         try damage()
         try end(on: node, with: .success(.examined([3])))
@@ -199,9 +200,9 @@ import Testing
     }
 
     @Test func `entries that are not committed are not repaired`() throws {
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 7...99, number: 2))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 7...99, number: 2))
         #expect(node.kernel.repair(server, segment: 2))
         fleet.settle()
-        #expect(node.jobs.isEmpty && server.storage.repair == nil)
+        #expect(node.jobs.isEmpty && server.log.repair == nil)
     }
 }

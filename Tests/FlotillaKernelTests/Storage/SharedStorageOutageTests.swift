@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
@@ -20,7 +21,7 @@ import Testing
         #expect(await files.put("k", "old"))
         await files.run(milliseconds: 500)
         for number in 1...3 { await files.snapshot(on: number) }
-        let names = try hurt.map { try #require(fleet.server("c", on: $0)?.storage.floor).name }
+        let names = try hurt.map { try #require(fleet.server("c", on: $0)?.log.floor).name }
         for number in hurt { fleet.kill(fleet[number]) }
         for number in hurt { try await files.restart(number) }
         for (number, name) in zip(hurt, names) { files.disk(number).refuse { $0.hasSuffix("/" + name) ? 5 : nil } }

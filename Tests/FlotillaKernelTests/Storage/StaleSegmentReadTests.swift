@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -30,7 +31,7 @@ import Testing
                 into: &command)
             client.submit([command], to: server.uid)
         }
-        fleet[first].kernel.startFlush(of: server, through: server.core.durableIndex)
+        fleet[first].kernel.logs.flush(server, through: server.core.durableIndex)
         await files.run(milliseconds: 50)
         fleet.kill(fleet[first])
 
@@ -53,7 +54,7 @@ import Testing
         for number in 0..<6 { #expect(await files.put("k", "new \(number)")) }
         await files.run(milliseconds: 1_500)
         let again = try #require(fleet.server("c", on: first))
-        fleet[first].kernel.startFlush(of: again, through: again.core.durableIndex)
+        fleet[first].kernel.logs.flush(again, through: again.core.durableIndex)
         await files.run(milliseconds: 100)
         let leader = try #require(fleet.leader(of: "c"))
         fleet[leader].kernel.transferLeadership(of: fleet.server("c", on: leader)!, to: again.uid)

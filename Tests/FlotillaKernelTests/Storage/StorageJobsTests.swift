@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaWire
 import NIOCore
@@ -47,7 +48,7 @@ enum Samples {
 
     @Test func `reading a snapshot is retried if the disk refuses it`() throws {
         let (fleet, server, client) = try started()
-        server.storage.isMachineMissing = true
+        server.restore.isMachineMissing = true
         fleet[1].kernel.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
         fleet.settle()
         for round in 0..<3 {
@@ -66,9 +67,9 @@ enum Samples {
 
     @Test func `reading entries is retried if the disk refuses it, but not if they are damaged`() throws {
         let (fleet, server, _) = try started()
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...9))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9))
         server.table.reset(after: 9)
-        server.storage.flushed = 9
+        server.log.flushed = 9
         server.applied = .zero
         fleet[1].kernel.readForReplay(of: server, through: 9)
         fleet.settle()
@@ -81,7 +82,7 @@ enum Samples {
         fleet.settle()
         #expect(fleet[1].jobs.count == 1)
         // Another segment has the entry by now.
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...9, number: 2))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9, number: 2))
         try end(fleet, with: .failure(StorageError(.gone, "segment 1 is gone")))
         #expect(server.failure == nil)
         fleet[1].kernel.readForReplay(of: server, through: 9)
@@ -118,8 +119,8 @@ enum Samples {
         _ = client.add(5, 6, to: server.uid)
         let name = server.creation.clusterName
         // The snapshot covers the first entries. The others are in memory, and committed.
-        server.storage.floor = Samples.snapshot(of: server.uid, 2)
-        server.storage.snapshots.insert(Samples.snapshot(of: server.uid, 2))
+        server.log.floor = Samples.snapshot(of: server.uid, 2)
+        server.log.snapshots.insert(Samples.snapshot(of: server.uid, 2))
         #expect(fleet[1].kernel.stopServer(of: name) == nil)
         #expect(fleet[1].kernel.startServer(of: name) == nil)
         fleet.settle()
@@ -172,29 +173,29 @@ enum Samples {
     /// A query that finds its segment removed then looks its entry up again. Otherwise it would fail.
     @Test func `the files of segments are removed after the set of segments has changed`() throws {
         let (fleet, server, _) = try started()
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...9))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 10...19, number: 2))
-        server.storage.floor = Samples.snapshot(of: server.uid, 9)
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 10...19, number: 2))
+        server.log.floor = Samples.snapshot(of: server.uid, 9)
         server.storage.wantsCompaction = true
         fleet[1].kernel.compactIfDue(server)
         fleet.settle()
         var outcome = CompactionOutcome()
         outcome.needless = [1]
         try end(fleet, with: .success(.compacted(outcome)))
-        #expect(server.storage.segments.segments.map(\.number) == [2])
+        #expect(server.log.segments.segments.map(\.number) == [2])
         guard case .removeSegments([1])? = fleet[1].jobs.first?.work else {
             Issue.record("the files are not removed: \(fleet[1].jobs)")
             return
         }
-        #expect(server.storage.isWritingSegments, "until the files are gone")
+        #expect(server.log.work.isWritingSegments, "until the files are gone")
         try end(fleet, with: .success(.done))
-        #expect(!server.storage.isWritingSegments && fleet[1].jobs.isEmpty)
+        #expect(!server.log.work.isWritingSegments && fleet[1].jobs.isEmpty)
     }
 
     @Test func `a compaction is retried after a full disk or a read error`() throws {
         let (fleet, server, _) = try started()
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...9))
-        server.storage.floor = Samples.snapshot(of: server.uid, 9)
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9))
+        server.log.floor = Samples.snapshot(of: server.uid, 9)
         server.storage.wantsCompaction = true
         for errno in [28, 5] as [Int32] {
             fleet[1].kernel.compactIfDue(server)
@@ -220,18 +221,18 @@ enum Samples {
         let (fleet, server, _) = try started()
         let old = Samples.snapshot(of: server.uid, 5)
         let new = Samples.snapshot(of: server.uid, 9)
-        server.storage.snapshots.insert(old)
-        server.storage.outgoing[ServerUID(high: 9, low: 9)] = OutgoingTransfer(at: fleet[1].kernel.now, file: old)
+        server.log.snapshots.insert(old)
+        server.log.outgoing[ServerUID(high: 9, low: 9)] = OutgoingTransfer(at: fleet[1].kernel.now, file: old)
         fleet[1].kernel.trackTimeouts(of: server)
         fleet[1].kernel.snapshotWritten(new, for: server)
         fleet.settle()
         fleet[1].kernel.floorIsDurable(server, 9)
         fleet.settle()
-        #expect(server.storage.snapshots.snapshots.contains(old))
+        #expect(server.log.snapshots.snapshots.contains(old))
         #expect(!fleet[1].jobs.contains { if case .removeSnapshots = $0.work { true } else { false } })
         fleet.run(milliseconds: 4_000)
-        #expect(server.storage.outgoing.isEmpty)
-        #expect(!server.storage.snapshots.snapshots.contains(old), "it is given up when nobody asks for it")
+        #expect(server.log.outgoing.isEmpty)
+        #expect(!server.log.snapshots.snapshots.contains(old), "it is given up when nobody asks for it")
     }
 
     @Test func `a client that wants a snapshot gets its response when the snapshot is durable`() throws {
@@ -268,7 +269,7 @@ enum Samples {
 
     @Test func `no snapshot is taken if nothing was applied since the last one`() throws {
         let (fleet, server, client) = try started()
-        server.storage.floor = Samples.snapshot(of: server.uid, server.applied)
+        server.log.floor = Samples.snapshot(of: server.uid, server.applied)
         #expect(client.response(client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))) == .done)
         #expect(fleet[1].jobs.isEmpty)
     }
@@ -279,7 +280,7 @@ enum Samples {
         #expect(client.number(client.add(3, to: server.uid)[0]) == 3)
         let kernel = fleet[1].kernel
         let name = SnapshotName(index: 9, term: 1)
-        server.storage.incoming = IncomingTransfer(
+        server.log.incoming = IncomingTransfer(
             name: name, sender: server.uid, position: .file(offset: 0), askedAt: kernel.now, progressAt: kernel.now,
             isWhole: true)
         kernel.trackTimeouts(of: server)
@@ -295,10 +296,10 @@ enum Samples {
             Issue.record("the machine is not made: \(fleet[1].jobs)")
             return
         }
-        kernel.startFlush(of: server, through: server.table.lastIndex)
+        kernel.logs.flush(server, through: server.table.lastIndex)
         fleet.settle()
         #expect(!fleet[1].jobs.contains { if case .flush = $0.work { true } else { false } })
-        #expect(server.storage.segments.lookUp(2)?.number == 7)
+        #expect(server.log.segments.lookUp(2)?.number == 7)
     }
 
     /// The files of two servers may differ for the same snapshot, so their chunks can't be mixed.
@@ -308,26 +309,26 @@ enum Samples {
         let kernel = fleet[1].kernel
         let name = SnapshotName(index: 9, term: 1)
         let (first, second) = (ServerUID(high: 9, low: 1), ServerUID(high: 9, low: 2))
-        server.storage.incoming = IncomingTransfer(
+        server.log.incoming = IncomingTransfer(
             name: name, sender: first, position: .file(offset: 100), askedAt: kernel.now, progressAt: kernel.now,
             isWriting: isWriting)
         kernel.wantSnapshot(9, term: 1, of: server, from: first)
-        #expect(server.storage.incoming?.position == .file(offset: 100), "the same sender only repeats itself")
+        #expect(server.log.incoming?.position == .file(offset: 100), "the same sender only repeats itself")
         kernel.wantSnapshot(9, term: 1, of: server, from: second)
-        #expect(server.storage.incoming?.sender == second)
+        #expect(server.log.incoming?.sender == second)
         // The chunk of the first sender that was being written may even have been its last.
         if isWriting { kernel.chunkWritten(of: name, next: nil, for: server) }
-        #expect(server.storage.incoming?.position == .file(offset: 0))
-        #expect(server.storage.incoming?.isWhole == false && server.storage.incoming?.isWriting == false)
+        #expect(server.log.incoming?.position == .file(offset: 0))
+        #expect(server.log.incoming?.isWhole == false && server.log.incoming?.isWriting == false)
         kernel.chunkWritten(of: name, next: nil, for: server)
-        #expect(server.storage.incoming?.isWhole == true)
+        #expect(server.log.incoming?.isWhole == true)
     }
 
     @Test(arguments: [true, false])
     func `the outcome of a flush is ignored if its server was deleted meanwhile`(fails: Bool) throws {
         let (fleet, server, client) = try started()
         _ = client.add(3, to: server.uid)
-        fleet[1].kernel.startFlush(of: server, through: server.table.lastIndex)
+        fleet[1].kernel.logs.flush(server, through: server.table.lastIndex)
         fleet.settle()
         guard case .flush? = fleet[1].jobs.first?.work else {
             Issue.record("nothing is flushed: \(fleet[1].jobs)")
@@ -356,7 +357,7 @@ enum Samples {
             return
         }
         let own = server.applied
-        server.storage.incoming = IncomingTransfer(
+        server.log.incoming = IncomingTransfer(
             name: SnapshotName(index: 9, term: 1), sender: server.uid, position: .file(offset: 0), askedAt: kernel.now,
             progressAt: kernel.now, isWhole: true)
         kernel.trackTimeouts(of: server)
@@ -368,12 +369,12 @@ enum Samples {
             Issue.record("it does not get its name: \(fleet[1].jobs)")
             return
         }
-        #expect(server.storage.snapshots.newestSnapshot?.index == own)
+        #expect(server.log.snapshots.newestSnapshot?.index == own)
         let metadata = SnapshotMetadata(
             cluster: server.creation.clusterID, index: 9, term: 1, time: 1, machineVersion: 0,
             machine: server.creation.machine, configuration: server.core.configuration, configurationIndex: .zero)
         try end(fleet, with: .success(.committed(Samples.snapshot(of: server.uid, 9), metadata, [])))
-        #expect(server.storage.snapshots.newestSnapshot?.index == 9)
+        #expect(server.log.snapshots.newestSnapshot?.index == 9)
         #expect(fleet[1].jobs.contains { if case .restore = $0.work { true } else { false } })
     }
 
@@ -383,7 +384,7 @@ enum Samples {
         let leader = try #require(fleet.leader(of: "c"))
         let sender = try #require(fleet.server("c", on: leader))
         let receiver = try #require(fleet.server("c", on: 3 - leader))
-        sender.storage.snapshots.insert(Samples.snapshot(of: sender.uid, 9))
+        sender.log.snapshots.insert(Samples.snapshot(of: sender.uid, 9))
         fleet[3 - leader].kernel.wantSnapshot(9, term: 1, of: receiver, from: sender.uid)
         fleet.settle()
         // The sender's read never ends, and no second read of the same chunk is started.
@@ -394,12 +395,12 @@ enum Samples {
         #expect(asked() == 1)
         fleet.run(milliseconds: 200)
         #expect(asked() == 2 && reads() == 1)
-        #expect(receiver.storage.incoming != nil)
+        #expect(receiver.log.incoming != nil)
         fleet.run(milliseconds: 30_000)
-        #expect(receiver.storage.incoming == nil)
+        #expect(receiver.log.incoming == nil)
         // When the snapshot is offered again, the transfer begins with the first chunk.
         fleet[3 - leader].kernel.wantSnapshot(9, term: 1, of: receiver, from: sender.uid)
-        #expect(receiver.storage.incoming?.position == .file(offset: 0))
+        #expect(receiver.log.incoming?.position == .file(offset: 0))
     }
 
     @Test func `the tail that is kept for followers is limited in bytes`() throws {
@@ -411,11 +412,11 @@ enum Samples {
         let client = fleet.client(of: fleet[1])
         while server.applied < 9 { _ = client.add(1, to: server.uid) }
         let last = server.applied
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...5))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 6...last, number: 2))
-        server.storage.flushed = last
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...5))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 6...last, number: 2))
+        server.log.flushed = last
         let file = Samples.snapshot(of: server.uid, last)
-        server.storage.snapshots.insert(file)
+        server.log.snapshots.insert(file)
         fleet[1].kernel.floorIsDurable(server, last)
         #expect(server.core.logTerms.baseIndex == 5, "of 900 bytes the older segment is too much")
     }
@@ -430,9 +431,9 @@ enum Samples {
         for server in [first, second] {
             fleet[1].kernel.wantSnapshot(9, term: 1, of: server, from: ServerUID(high: 9, low: 9))
         }
-        #expect(first.storage.incoming != nil && second.storage.incoming == nil)
-        first.storage.incoming = nil
+        #expect(first.log.incoming != nil && second.log.incoming == nil)
+        first.log.incoming = nil
         fleet[1].kernel.wantSnapshot(9, term: 1, of: second, from: ServerUID(high: 9, low: 9))
-        #expect(second.storage.incoming != nil, "it has its turn when it is offered again")
+        #expect(second.log.incoming != nil, "it has its turn when it is offered again")
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -18,9 +19,9 @@ import Testing
         fleet.run(milliseconds: 200)
         let node = fleet[leader % 3 + 1]
         let server = try #require(fleet.server("c", on: leader % 3 + 1))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 1...3))
-        _ = server.storage.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
-        server.storage.flushed = 6
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...3))
+        _ = server.log.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
+        server.log.flushed = 6
         server.suspendSnapshots()
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }

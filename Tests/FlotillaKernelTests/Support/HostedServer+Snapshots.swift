@@ -5,6 +5,6 @@ import FlotillaConsensus
 extension HostedServer {
     /// Makes the server behave as if its state machine had no snapshots, for longer than any test runs.
     func suspendSnapshots() {
-        storage.snapshotRetry.recordFailure(.unsupported, at: Instant(nanoseconds: 1 << 62))
+        snapshotRetry.recordFailure(.unsupported, at: Instant(nanoseconds: 1 << 62))
     }
 }

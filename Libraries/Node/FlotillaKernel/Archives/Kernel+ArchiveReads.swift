@@ -1,12 +1,11 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
 /// Requests of clients that archive clusters: they read snapshots, chunk by chunk, and committed entries.
 extension Kernel {
-    /// How long a snapshot is kept for a client that requests nothing.
-    private static let readTimeout = Duration.seconds(30)
     /// The most bytes of entries in one response, unless a single entry is longer.
     private static let logBytes = 1 << 20
 
@@ -64,34 +63,22 @@ extension Kernel {
     private func readSnapshot(
         _ name: SnapshotName?, at position: SnapshotPosition, of server: HostedServer, _ ticket: RequestTicket
     ) {
-        // A client that was told to wait gets the snapshot that it has waited for. Newer ones may come faster than
-        // flushes end.
-        let awaited = server.storage.archiveReads[ticket.link].flatMap { $0.awaitsFlush ? $0.file : nil }
-        let file = name.map { server.storage.snapshot($0) } ?? awaited ?? server.storage.floor
-        guard let file else {
-            let none = SnapshotName(index: .zero, term: .zero)
-            return answer(.gone, of: name ?? none, at: position, from: server, to: ticket)
-        }
-        // The live entries of the snapshot are read from segments.
-        let awaitsFlush = file.liveCount > 0 && server.storage.flushed < file.index
-        // Otherwise nothing is kept for a client that only asks which one is the newest.
-        if name != nil || awaitsFlush || awaited != nil {
-            server.storage.archiveReads[ticket.link] = OutgoingTransfer(at: now, file: file, awaitsFlush: awaitsFlush)
-            trackTimeouts(of: server)
-        }
-        guard !awaitsFlush else {
-            startFlush(of: server, through: file.index)
+        switch logs.holdSnapshot(name, of: server, for: ticket.link.rawValue) {
+        case .ready(let file): readChunk(of: file, at: position, of: server, for: ticket)
+        case .flushing(let file):
             let reason = "the entries that snapshot \(file.index) of \(server.creation.id) needs are being written"
-            return respond(.error(FlotillaError(.busy, reason)), to: ticket)
+            respond(.error(FlotillaError(.busy, reason)), to: ticket)
+        case .gone:
+            answer(.gone, of: name ?? SnapshotName(index: .zero, term: .zero), at: position, from: server, to: ticket)
         }
-        readChunk(of: file, at: position, of: server, for: ticket)
+        if server.log.clients.areReadingSnapshots { trackTimeouts(of: server) }
     }
 
     private func readChunk(
         of file: SnapshotFile, at position: SnapshotPosition, of server: HostedServer, for ticket: RequestTicket
     ) {
         let name = SnapshotName(index: file.index, term: file.term)
-        let source = ChunkSource(position: position, segments: server.storage.segments)
+        let source = ChunkSource(position: position, segments: server.log.segments)
         start(.readChunk(file, source.segments, position), of: server.uid, .archiveChunk(name, source, ticket))
     }
 
@@ -100,10 +87,11 @@ extension Kernel {
         _ content: SnapshotPart.Content, of name: SnapshotName, from source: ChunkSource, of server: HostedServer,
         to ticket: RequestTicket
     ) {
-        if mustReadAgain(content, from: source.segments, of: server), let file = server.storage.snapshot(name) {
+        if case .gone = content,
+            let file = logs.handleMissingChunk(of: name, at: source.position, readFrom: source.segments, of: server)
+        {
             return readChunk(of: file, at: source.position, of: server, for: ticket)
         }
-        noteGap(in: content, at: source.position, of: server)
         answer(content, of: name, at: source.position, from: server, to: ticket)
     }
 
@@ -112,29 +100,11 @@ extension Kernel {
         _ content: SnapshotPart.Content, of name: SnapshotName, at position: SnapshotPosition,
         from server: HostedServer, to ticket: RequestTicket
     ) {
-        if isLast(content, at: position, of: name, in: server), server.storage.archiveReads[ticket.link] != nil {
-            server.storage.archiveReads[ticket.link] = nil
-            if server.storage.archiveReads.isEmpty { releaseSentSnapshots(by: server) }
-        }
-        // Reading may have taken longer than a client may be without a request.
-        server.storage.archiveReads[ticket.link]?.at = now
         let part = SnapshotRead(
             name: name, position: position, content: content,
             machineConfiguration: position == .file(offset: 0) ? server.creation.machineConfiguration : ByteBuffer())
+        logs.chunkDelivered(part, of: server, to: ticket.link.rawValue)
         respond(.archive(.snapshot(part)), from: server, to: ticket)
-    }
-
-    /// Whether a chunk is the last of its snapshot.
-    private func isLast(
-        _ content: SnapshotPart.Content, at position: SnapshotPosition, of name: SnapshotName, in server: HostedServer
-    ) -> Bool {
-        switch (content, position) {
-        case (.entries(_, let more), _): return !more
-        case (.file(let bytes, let length), .file(let offset)):
-            let file = server.storage.archiveReads.values.compactMap(\.file).first { $0.index == name.index }
-            return offset + UInt64(bytes.readableBytes) >= length && file?.liveCount == 0
-        default: return true
-        }
     }
 
     /// Releases the snapshots that clients have stopped reading, and responds to clients that have waited long enough.
@@ -143,20 +113,17 @@ extension Kernel {
         respond(.archive(.announced(snapshotNews.since(snapshotNews.number))), to: expired)
         for server in trackedServers where !server.isDeleted {
             if !server.logWaiters.isEmpty { answerLogWaiters(of: server) }
-            guard !server.storage.archiveReads.isEmpty else { continue }
-            let late = server.storage.archiveReads.filter {
-                links[$0.key] == nil || $0.value.at + Self.readTimeout <= now && !isReadingChunk(for: $0.key)
-            }
-            guard !late.isEmpty else { continue }
-            for link in late.keys { server.storage.archiveReads[link] = nil }
-            if server.storage.archiveReads.isEmpty { releaseSentSnapshots(by: server) }
+            guard server.log.clients.areReadingSnapshots else { continue }
+            logs.expireSnapshotHolds(of: server, isConnected: isConnected(client:), isWaiting: isReadingChunk)
         }
     }
 
+    private func isConnected(client: ClientReaders.Client) -> Bool { links[LinkID(rawValue: client)] != nil }
+
     /// Whether a job reads a chunk of a snapshot for a client.
-    private func isReadingChunk(for link: LinkID) -> Bool {
+    private func isReadingChunk(for client: ClientReaders.Client) -> Bool {
         jobs.values.contains { job in
-            if case .archiveChunk(_, _, let ticket) = job.work { ticket.link == link } else { false }
+            if case .archiveChunk(_, _, let ticket) = job.work { ticket.link.rawValue == client } else { false }
         }
     }
 
@@ -169,7 +136,9 @@ extension Kernel {
 
     /// Keeps the entries from an index on for a client, and sends none of them.
     func holdLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
-        if index > server.core.logTerms.baseIndex { noteReader(of: server, from: index, on: ticket.link) }
+        if index > server.core.logTerms.baseIndex {
+            logs.holdLog(of: server, from: index, for: ticket.link.rawValue, isConnected: isConnected(client:))
+        }
         answer(ByteBuffer(), from: server, to: ticket)
     }
 
@@ -182,7 +151,7 @@ extension Kernel {
     private func readLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
         let first = server.core.logTerms.baseIndex.next
         guard index >= first, index > .zero else { return answer(ByteBuffer(), from: server, to: ticket) }
-        noteReader(of: server, from: index, on: ticket.link)
+        logs.holdLog(of: server, from: index, for: ticket.link.rawValue, isConnected: isConnected(client:))
         let last = committedHere(server)
         guard index <= last else {
             guard !server.logWaiters.isFull else {
@@ -199,7 +168,7 @@ extension Kernel {
             for slice in server.table.slices(from: index, through: end) { entries.writeImmutableBuffer(slice) }
             return answer(entries, from: server, to: ticket)
         }
-        let slices = server.storage.segments.slices(from: index, through: min(last, server.table.firstIndex.previous))
+        let slices = server.log.segments.slices(from: index, through: min(last, server.table.firstIndex.previous))
         guard !slices.isEmpty else { return answer(ByteBuffer(), from: server, to: ticket) }
         start(.read(slices, maxBytes: Self.logBytes), of: server.uid, .archiveLog(index, ticket))
     }

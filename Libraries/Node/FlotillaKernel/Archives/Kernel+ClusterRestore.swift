@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -74,7 +75,7 @@ extension Kernel {
             }
             return respond(.archive(.restored(next: nil)), to: ticket)
         }
-        guard !server.storage.isRestoring, server.storage.unreadSnapshot == nil, server.storage.installWaiter == nil
+        guard !server.restore.isRunning, server.restore.unreadFile == nil, !server.log.work.isInstalling
         else {
             return respond(
                 .error(FlotillaError(.busy, "the state machine is being restored from the snapshot")), to: ticket)
@@ -83,7 +84,7 @@ extension Kernel {
             return respond(
                 .error(FlotillaError(.invalidArgument, "snapshot index or term out of range: \(name)")), to: ticket)
         }
-        if server.storage.incoming?.name != name {
+        if server.log.incoming?.name != name {
             // As if a leader of the snapshot's term had offered it. That term must be durable before the installation.
             step(
                 server,
@@ -91,28 +92,26 @@ extension Kernel {
                     .installSnapshot(InstallSnapshot(term: name.term, index: name.index, indexTerm: name.term)),
                     from: restoreSource))
         }
-        guard let incoming = server.storage.incoming, incoming.name == name else {
+        guard let incoming = server.log.incoming, incoming.name == name else {
             return respond(
                 .error(FlotillaError(.busy, "the node has reached its limit of incoming snapshots")), to: ticket)
         }
-        guard !incoming.isWriting, !incoming.isWhole else {
+        guard let awaited = incoming.awaitedChunk else {
             return respond(.error(FlotillaError(.busy, "the previous snapshot chunk is not written yet")), to: ticket)
         }
-        guard incoming.position == position else {
-            return respond(.archive(.restored(next: incoming.position)), to: ticket)
+        guard awaited == position else {
+            return respond(.archive(.restored(next: awaited)), to: ticket)
         }
         if case .gone = content {
             return respond(.error(FlotillaError(.invalidArgument, "the snapshot chunk is empty")), to: ticket)
         }
-        server.storage.incoming?.uploader = ticket
-        write(content, for: server)
+        server.uploader = ticket
+        logs.writeChunk(content, for: server)
     }
 
-    /// Tells the client that has sent the last chunk where to continue.
-    func tellUploader(of server: HostedServer, next: SnapshotPosition) {
-        guard let ticket = server.storage.incoming?.uploader else { return }
-        server.storage.incoming?.uploader = nil
-        respond(.archive(.restored(next: next)), to: ticket)
+    /// Responds to the client that has sent the latest chunk, if that client still waits.
+    func answerUploader(of server: HostedServer, _ response: ClientResponse) {
+        if let ticket = server.uploader.take() { respond(response, to: ticket) }
     }
 
     // MARK: Entries
@@ -121,7 +120,7 @@ extension Kernel {
     func take(_ entries: ByteBuffer, for server: HostedServer, _ ticket: RequestTicket) {
         if let refusal = refusal(of: server) { return respond(.error(refusal), to: ticket) }
         // The entries may give the server its vote, and the log of a leader can't be replaced by a snapshot.
-        guard server.storage.incoming == nil, !server.storage.isInstalling else {
+        guard server.log.incoming == nil, !server.log.work.isInstalling else {
             return respond(.error(FlotillaError(.busy, "\(server.creation.id) is receiving a snapshot")), to: ticket)
         }
         if memoryBytes + entries.readableBytes > configuration.memoryTableBytes || walStatus.limitReached

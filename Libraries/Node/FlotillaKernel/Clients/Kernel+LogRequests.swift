@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -68,7 +69,7 @@ extension Kernel {
         if let entry = server.table.entry(at: index), index <= server.core.lastIndex {
             return respond(.entryRead(LogEntry(entry)), to: ticket)
         }
-        guard index > .zero, index <= server.core.lastIndex, server.storage.segments.lookUp(index) != nil else {
+        guard index > .zero, index <= server.core.lastIndex, server.log.segments.lookUp(index) != nil else {
             return respond(.entryRead(nil), to: ticket)
         }
         let pending = PendingRead(indexes: [index]) { _, _ in false }

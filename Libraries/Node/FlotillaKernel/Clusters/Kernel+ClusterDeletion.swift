@@ -171,17 +171,6 @@ extension Kernel {
 
     // MARK: Storage
 
-    /// The last entry that may go to a segment. The end of a cluster never does: until it is committed it stays in the
-    /// write-ahead log and in memory, where a restart finds it.
-    func lastToFlush(of server: HostedServer) -> LogIndex {
-        min(server.table.lastIndex, server.core.endIndex?.previous ?? server.table.lastIndex)
-    }
-
-    /// Whether all entries before the end of the cluster are in segments.
-    func hasOnlyEndToFlush(_ server: HostedServer) -> Bool {
-        server.core.endIndex.map { server.storage.flushed.next >= $0 } ?? false
-    }
-
     /// The index of the entry that ends the cluster in a recovered log, if there is one. Only the first entries of
     /// later leaders can follow it.
     func endOfCluster(in table: MemoryTable) -> LogIndex? {

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -134,10 +135,10 @@ extension Kernel {
         }
         updateOwnRow { $0.isUsed = true }
         deleteLostServers(of: request.cluster)
-        let server = host(
-            creation, machine: machine, state: .fresh(request.initial), table: MemoryTable(),
-            storage: ServerStorage(uid: creation.uid, cluster: creation.clusterID, files: nil, flushed: .zero),
-            restart: RestartPoint())
+        let log = ServerLog(
+            uid: creation.uid, cluster: creation.clusterID, table: MemoryTable(), files: nil,
+            policy: storagePolicies.policy(for: creation.clusterName))
+        let server = host(creation, machine: machine, state: .fresh(request.initial), log: log, restart: RestartPoint())
         durableStarts[server.uid] = []
         output.records.append(.serverCreated(creation))
         output.events.append(.serverStarted(creation.id, creation.clusterID))

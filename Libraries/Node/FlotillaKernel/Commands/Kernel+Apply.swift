@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -90,7 +91,7 @@ extension Kernel {
     ) -> UInt64 {
         var next = first
         var run = readEntries(of: server, from: &next, through: last)
-        let mayCopy = server.mayTrap && (server.storage.isWritingSnapshot || server.comparison.isSumming)
+        let mayCopy = server.mayTrap && (server.log.work.isWritingSnapshot || server.comparison.isSumming)
         if first == last, !mayCopy, server.pace.skipsTiming() {
             apply(run)
             return UInt64(server.pace.entryNanoseconds)
@@ -117,7 +118,7 @@ extension Kernel {
 
     /// Whether there are entries to apply for which no read from segments is under way.
     func hasMoreToApply(_ server: HostedServer) -> Bool {
-        server.failure == nil && !server.isStopped && server.hasMachine && !server.storage.isReplaying
+        server.failure == nil && !server.isStopped && server.hasMachine && !server.segmentReads.isReplaying
             && server.applied < lastToApply(of: server)
     }
 
@@ -131,11 +132,13 @@ extension Kernel {
     private func lastAtHand(of server: HostedServer, through end: LogIndex) -> LogIndex? {
         let first = server.applied.next
         if server.table.contains(first) {
-            if !server.isPlain { server.storage.replay = [] }
+            if !server.isPlain { server.segmentReads.releaseReplay() }
             return server.table.extent(from: first, through: end, bytes: configuration.applyBytesPerTurn).through
         }
-        while let region = server.storage.replay.first, region.last < first { server.storage.replay.removeFirst() }
-        guard let region = server.storage.replay.first, region.first <= first else { return nil }
+        while let region = server.segmentReads.replay.first, region.last < first {
+            server.segmentReads.releaseFirstReplayed()
+        }
+        guard let region = server.segmentReads.replay.first, region.first <= first else { return nil }
         return min(region.last, end)
     }
 
@@ -143,7 +146,7 @@ extension Kernel {
     private func readEntries(of server: HostedServer, from next: inout LogIndex, through last: LogIndex) -> ByteBuffer {
         guard server.table.contains(next) else {
             defer { next = last.next }
-            return server.storage.replay[0].slice(from: next, through: last)
+            return server.segmentReads.replay[0].slice(from: next, through: last)
         }
         let run = server.table.readOn(from: next, through: last)
         next = run.last.next

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -108,7 +109,7 @@ extension Kernel {
     /// one comparison for each.
     private func isStateDue(of server: HostedServer) -> Bool {
         let last = server.comparison.lastState
-        let snapshots = server.storage.snapshots
+        let snapshots = server.log.snapshots
         return server.applied >= last + configuration.comparedStateInterval
             && (snapshots.newestBytes == 0 || snapshots.newestIndex > last)
     }
@@ -118,7 +119,7 @@ extension Kernel {
         guard server.mayTrap, server.core.role == .leader, server.applied > .zero, isCompared(server),
             server.members.contains(where: { $0.peer.map(isComparable) ?? false })
         else { return }
-        let bytes = server.machine.hasComparableSnapshots ? Int(clamping: server.storage.snapshots.newestBytes) : 0
+        let bytes = server.machine.hasComparableSnapshots ? Int(clamping: server.log.snapshots.newestBytes) : 0
         let last = server.core.lastIndex
         guard
             server.comparison.schedule.isDue(

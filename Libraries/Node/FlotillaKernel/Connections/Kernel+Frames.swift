@@ -1,5 +1,6 @@
 import FlotillaAccess
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -167,9 +168,9 @@ extension Kernel {
         case .serversLost(let servers): receiveLostServers(servers, from: peer)
         case .leftBehind(let servers): receiveLeftBehind(servers, from: peer)
         case .snapshotRequest(let request): receive(request, from: peer)
-        case .snapshotPart(let part): receive(part, from: peer)
+        case .snapshotPart(let part): if let server = servers[part.address] { logs.receive(part, for: server) }
         case .entriesRequest(let request): receive(request, from: peer)
-        case .entriesReply(let reply): receive(reply, from: peer)
+        case .entriesReply(let reply): if let server = servers[reply.address] { logs.receive(reply, for: server) }
         case .memberDigest(let digest): receive(digest, from: peer)
         case .replacement(let replacement): receive(replacement, from: peer)
         case .progressQuery(let address): answerProgressQuery(address, from: peer)

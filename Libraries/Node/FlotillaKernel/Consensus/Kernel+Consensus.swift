@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -66,9 +67,10 @@ extension Kernel {
         case .appendNoop(let index): appendNoop(at: index, for: server)
         case .appendConfiguration(let index, let configuration):
             appendConfiguration(configuration, at: index, for: server)
-        case .sendSnapshot(let uid): offerSnapshot(of: server, to: uid)
+        case .sendSnapshot(let uid): logs.offerSnapshot(of: server, to: uid)
         case .fetchEntries(let index): fetchEntries(of: server, from: index)
-        case .wantSnapshot(let index, let term, let sender): wantSnapshot(index, term: term, of: server, from: sender)
+        case .wantSnapshot(let index, let term, let sender):
+            logs.receiveOffer(of: SnapshotName(index: index, term: term), from: sender, for: server)
         case .resetLog(let index, _): resetLog(of: server, after: index)
         case .readReady(let token, let index): readIsReady(token, at: index, for: server)
         case .readAborted(let token): readIsLost(token, for: server)

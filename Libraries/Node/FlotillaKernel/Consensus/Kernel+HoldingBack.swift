@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -39,7 +40,7 @@ extension Kernel {
         taken.count = Self.countBeforeNewCommand(append, entries, after: last)
         guard taken.count < append.count else { return append }
         server.counters.appendsHeldBack += 1
-        if retryWritesAt == nil { startFlush(of: server, through: last) }
+        if logs.nextWriteRetry == nil { logs.flush(server, through: last) }
         // After a restart only a message that matches its log tells it what is committed. Applying that frees memory.
         let commitsMore = min(append.commitIndex, last) > server.core.commitIndex
         return taken.lastIndex > last || commitsMore ? taken : nil
@@ -61,7 +62,7 @@ extension Kernel {
         // A flush may free memory in a moment, and the leader would have to send all of it again.
         guard isFull || isDataDiskFull else { return true }
         // Others have the memory, perhaps a cluster that can't commit. This server goes on, one flush at a time.
-        return server.storage.covered >= server.core.commitIndex
+        return server.log.covered >= server.core.commitIndex
     }
 
     /// Whether the leader has sent the same commands again, and still has not committed them.
@@ -82,7 +83,7 @@ extension Kernel {
 
     /// The data disk counts as full for a minute. A server that has flushed all its entries since shows that there is room.
     private func isUnableToFlush(_ server: HostedServer) -> Bool {
-        isDataDiskFull && (retryWritesAt != nil || server.storage.covered < server.core.lastIndex)
+        isDataDiskFull && (logs.nextWriteRetry != nil || server.log.covered < server.core.lastIndex)
     }
 
     /// How many entries of a message come before the first after `last` that needs room.

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -19,13 +20,9 @@ extension Kernel {
             server.table.reset(after: index.previous)
         }
         memoryBytes -= before - server.table.byteCount
-        server.storage.segments.truncate(from: index)
-        server.storage.flushed = min(server.storage.flushed, index.previous)
-        server.storage.truncatedFrom = min(server.storage.truncatedFrom ?? index, index)
-        server.storage.fetched = []
+        logs.truncate(server, from: index)
+        server.segmentReads.releaseFetched()
         server.restart.lastIndex = min(server.restart.lastIndex, index.previous)
-        output.records.append(.truncated(server.uid, from: index))
-        closedFiles.truncate(server.uid, from: index)
         if server.core.endIndex == nil { clusterEndTruncated(of: server) }
         refreshMembers(of: server)
     }

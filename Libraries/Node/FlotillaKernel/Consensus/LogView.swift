@@ -25,7 +25,7 @@ struct LogView: LogExtents {
     }
 
     private func fetched(_ index: LogIndex) -> MemoryTable.Region? {
-        for regions in server.storage.fetched.reversed() {
+        for regions in server.segmentReads.fetched.reversed() {
             if let region = regions.last(where: { $0.first <= index && index <= $0.last }) { return region }
         }
         return nil

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -47,11 +48,11 @@ extension Kernel {
             if applied < move.target { return .reached(move.target.rawValue + applied.rawValue) }
             if move.successors?.isEmpty == true { return .hindered(reason: "no other voter is able to become leader") }
         }
-        if let transfer = server.storage.outgoing[member.uid] {
-            guard let file = transfer.file, !server.storage.damagedSnapshots.contains(file),
+        if let transfer = server.log.outgoing[member.uid] {
+            guard let file = transfer.file, !server.log.damagedSnapshots.contains(file),
                 !transfer.awaitsFlush || !isDataDiskFull
             else {
-                return server.storage.isWritingSnapshot && !isDataDiskFull
+                return server.log.work.isWritingSnapshot && !isDataDiskFull
                     ? .waiting : .hindered(reason: "the leader \(server.creation.id) has no snapshot that it can send")
             }
             return transfer.isRepeating ? .hindered(reason: "\(member.id) can't install the snapshot") : .waiting

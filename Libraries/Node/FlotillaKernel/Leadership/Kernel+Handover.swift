@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -35,7 +36,7 @@ extension Kernel {
             candidate.isFull = server.peer(of: member.uid)?.isFull ?? false
             candidate.isPreferred = server.core.configuration.move?.new == member.uid
             candidate.isBehind = member.match < server.core.commitIndex
-            candidate.isInstalling = server.storage.outgoing[member.uid]?.askedAt != nil
+            candidate.isInstalling = server.log.outgoing[member.uid]?.isAccepted == true
             return candidate
         }
     }

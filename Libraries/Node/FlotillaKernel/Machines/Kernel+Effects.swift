@@ -55,8 +55,8 @@ extension Kernel {
     private func perform(_ effect: Effect, of server: HostedServer, outbox: inout Outbox) {
         let leads = server.core.role == .leader
         switch effect {
-        case .releaseCursor(let index): server.storage.cursor = max(server.storage.cursor, index)
-        case .checkpoint: server.storage.wantsCheckpoint = true
+        case .releaseCursor(let index): server.releaseCursor = max(server.releaseCursor, index)
+        case .checkpoint: server.wantsCheckpoint = true
         case .aux(let command): tellAux(.cast(command), of: server)
         case .send(let message):
             // A message goes to a client and not into the log, so this node's limit for commands does not apply.

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -19,10 +20,7 @@ extension Kernel {
         reject(server.pending.takeAll(from: server.applied.next), by: server, refusal)
         reject(server.displaced.takeAll().map(\.waiter), by: server, refusal)
         respond(.error(halted(server, failure)), to: server.snapshotWaiters.takeAll())
-        if let uploader = server.storage.installWaiter {
-            server.storage.installWaiter = nil
-            respond(.error(halted(server, failure)), to: uploader)
-        }
+        if server.log.work.isInstalling { answerUploader(of: server, .error(halted(server, failure))) }
         respond(.error(halted(server, failure)), to: server.applyWaiters.takeAll())
         rejectLateReplies(of: server, refusal)
         for ticket in server.reads.takeAllReady() { refuse(ticket, of: server, halted(server, failure)) }

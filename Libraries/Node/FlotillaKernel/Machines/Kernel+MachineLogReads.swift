@@ -1,5 +1,6 @@
 import DequeModule
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -47,7 +48,7 @@ extension Kernel {
     func start(_ read: WaitingEntryRead, of server: HostedServer) {
         let indexes = read.pending.indexes
         // What is neither in memory nor in a segment is gone, or never was.
-        let isAtHand = indexes.allSatisfy { server.table.contains($0) || server.storage.segments.lookUp($0) == nil }
+        let isAtHand = indexes.allSatisfy { server.table.contains($0) || server.log.segments.lookUp($0) == nil }
         guard isAtHand else { return fetchEntries(for: [read], of: server) }
         finish(read, with: ReadEntries(of: indexes, entries: indexes.map { server.table.entry(at: $0) }), of: server)
     }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -152,7 +153,7 @@ extension Kernel {
     func quarantineLeftBehind() {
         for (uid, node) in leftBehindHere.sorted(by: { $0.key < $1.key }) {
             let server = hosted(uid)
-            guard server?.storage.isWritingSegments != true else { continue }
+            guard server?.log.work.isWritingSegments != true else { continue }
             leftBehindHere[uid] = nil
             // It may have been deleted since.
             if let server { quarantine(server, leftBehindBy: node) }
@@ -162,18 +163,14 @@ extension Kernel {
     private func quarantine(_ server: HostedServer, leftBehindBy node: NodeName) {
         let error = FlotillaError(
             .halted, "\(server.creation.id) was excluded when the member on \(node) recovered from quorum loss")
-        // Nothing is flushed during a transfer.
-        endTransfer(of: server, error)
-        startFlush(of: server, through: server.core.lastIndex)
-        let isFlushing = server.storage.isWritingSegments
-        if isFlushing { closedFiles.hold(for: server.uid) }
+        let isFlushing = logs.startFinalFlush(of: server, because: error)
         remove(server, because: error)
         lost[server.uid] = LostServer(uid: server.uid, creation: server.creation, damage: nil)
         // After a restart nothing reads the entries of a server that the log calls lost. So the log says that only once
         // the flush has succeeded. If the node is restarted before, the server runs again until it is told again.
         if !isFlushing { output.records.append(.serverLost(server.uid)) }
         output.events.append(.serverLeftBehind(server.creation.id, by: node))
-        releaseLogFiles()
+        logs.releaseLogFiles()
     }
 
     /// Tells the other members that were left behind, too. The node that has told this one may not reach them, and they

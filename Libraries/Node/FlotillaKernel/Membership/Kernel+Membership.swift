@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -162,7 +163,7 @@ extension Kernel {
                 .invalidArgument,
                 "\(server.creation.id) has only a part of a restored state: delete it, and restore the cluster again")
         }
-        guard server.storage.incoming == nil, !hasUncancellableJob(server) else {
+        guard server.log.incoming == nil, !hasUncancellableJob(server) else {
             throw FlotillaError(.busy, "\(server.creation.id) is installing a snapshot from another member")
         }
         let known = server.core.configuration.member(server.uid)

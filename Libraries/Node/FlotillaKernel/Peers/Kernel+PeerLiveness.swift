@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 

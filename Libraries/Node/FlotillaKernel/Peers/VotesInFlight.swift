@@ -1,3 +1,4 @@
+import FlotillaLog
 import FlotillaWire
 
 /// The requests for votes that are on their way to one node, by their targets.

@@ -95,7 +95,7 @@ extension Kernel {
     /// Why a server has no state that could answer queries; `nil` if it has one.
     func refusalOfAnswers(by server: HostedServer) -> FlotillaError? {
         if let failure = server.failure { return halted(server, failure) }
-        guard server.storage.isMachineMissing else { return nil }
+        guard server.restore.isMachineMissing else { return nil }
         return FlotillaError(.busy, "the state of \(server.creation.id) is still being read from its snapshot")
     }
 

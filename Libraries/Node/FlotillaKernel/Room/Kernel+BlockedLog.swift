@@ -1,3 +1,4 @@
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -15,8 +16,8 @@ extension Kernel {
             start(.removeServer(keeping: nil), of: server, .chore)
         }
         // Recovery starts from the newest snapshot, with or without its record.
-        for server in servers where !server.storage.isInstalling {
-            guard let newest = server.storage.snapshots.newestSnapshot, newest != server.storage.floor else { continue }
+        for server in servers where !server.log.work.isInstalling {
+            guard let newest = server.log.snapshots.newestSnapshot, newest != server.log.floor else { continue }
             floorIsDurable(server, newest.index)
         }
     }

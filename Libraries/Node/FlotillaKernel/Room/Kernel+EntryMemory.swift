@@ -1,3 +1,5 @@
+import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import HeapModule
@@ -31,6 +33,14 @@ extension Kernel {
         return FlotillaError(.busy, "memory-table-max-bytes (\(limit)) is reached on \(identity.name)")
     }
 
+    /// Releases the entries in memory that are applied and in segments, or that nothing needs.
+    func releaseMemory(of server: HostedServer) {
+        let last = server.log.lastReleasableEntry(settled: server.releasableIndex, base: server.core.logTerms.baseIndex)
+        let before = server.table.byteCount
+        server.table.release(through: last)
+        memoryBytes -= before - server.table.byteCount
+    }
+
     /// Flushes the servers with the most bytes in memory if all servers together use more than half of the limit.
     ///
     /// Otherwise flushes start when log files become full. But memory may reach the limit before that. Commands would
@@ -39,7 +49,7 @@ extension Kernel {
         let bound = configuration.memoryTableBytes / 2
         largestTableBytes = memoryBytes > bound ? servers.reduce(0) { max($0, $1.table.byteCount) } : 0
         // The disk is full. `retryWrites` tries again later.
-        guard memoryBytes > bound, retryWritesAt == nil else { return }
+        guard memoryBytes > bound, logs.nextWriteRetry == nil else { return }
         var excess = memoryBytes - bound
         // A few of many servers are enough, so a heap is faster than sorting.
         var largest = Heap(
@@ -50,9 +60,9 @@ extension Kernel {
             // Entries that stayed in memory after the last flush may not be needed any more.
             releaseMemory(of: server)
             excess -= next.bytes - server.table.byteCount
-            startFlush(of: server, through: server.table.lastIndex)
+            logs.flush(server, through: server.table.lastIndex)
             // If no flush could start, because the entries are not durable yet, this server frees no memory.
-            if server.storage.isWritingSegments { excess -= server.table.byteCount }
+            if server.log.work.isWritingSegments { excess -= server.table.byteCount }
         }
     }
 }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -30,7 +31,7 @@ extension Kernel {
             room.states, restoring: restoringBytes, awaited: room.halted.leastBytes, applied: appliedBytes, at: now)
         guard room.capacity.isDiskTight, !wasTight else { return }
         discarded.tidy(by: now)
-        resumeReclaiming()
+        for server in servers where logs.resumeReclaiming(of: server) { sweep.markActive(server.slot) }
     }
 
     private var restoringBytes: Int { room.restores?.claimedBytes ?? 0 }
@@ -38,13 +39,13 @@ extension Kernel {
     func isLargeOnDisk(_ server: HostedServer) -> Bool { server.liveBytes > room.capacity.room.disk?.smallBytes ?? 0 }
 
     var isRewritingLargeState: Bool {
-        jobs.values.contains { $0.work.rewritesData && servers[$0.server].map(isLargeOnDisk) == true }
+        jobs.values.contains { $0.work.logJob?.rewritesData == true && servers[$0.server].map(isLargeOnDisk) == true }
     }
 
     /// The state of a deleted server may have been large.
     private var isWritingLargeSnapshot: Bool {
         jobs.values.contains { job in
-            guard case .snapshot = job.work else { return false }
+            guard job.work.logJob?.writesSnapshot == true else { return false }
             return servers[job.server].map { room.states.peak(of: $0.slot) > room.capacity.plan?.smallState ?? 0 }
                 ?? true
         }

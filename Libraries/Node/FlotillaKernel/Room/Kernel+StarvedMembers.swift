@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -12,7 +13,7 @@ extension Kernel {
     private var isOutOfDiskSpace: Bool { isDataDiskFull || walStatus.diskFull && room.capacity.isDiskTight }
 
     func lacksDiskSpace(_ server: HostedServer) -> Bool {
-        isOutOfDiskSpace && (server.heldBack != nil || server.storage.receivesFrom != nil)
+        isOutOfDiskSpace && (server.heldBack != nil || server.log.offersIgnoredUntil != nil)
             || isLogBlockedByDiskSpace && server.core.durableIndex < server.core.lastIndex
             || cannotReclaim(server)
     }
@@ -23,13 +24,13 @@ extension Kernel {
 
     /// Whether most of a server's files are obsolete, and the server has no disk space to rewrite the rest.
     private func cannotReclaim(_ server: HostedServer) -> Bool {
-        cannotWriteFiles(server) && server.storedBytes > server.storagePolicy.idleSlackBytes + 2 * server.liveBytes
+        cannotWriteFiles(server) && server.log.storedBytes > server.log.policy.idleSlackBytes + 2 * server.liveBytes
     }
 
     /// Only one such server asks for a replacement, because the freed space may be enough for the other servers.
     private var mostWastefulServer: HostedServer? {
         servers.filter { cannotReclaim($0) && $0.core.configuration.voters.count > 1 && $0.core.leader != nil }
-            .max { $0.storedBytes - $0.liveBytes < $1.storedBytes - $1.liveBytes }
+            .max { $0.log.storedBytes - $0.liveBytes < $1.log.storedBytes - $1.liveBytes }
     }
 
     func isStarved(_ server: HostedServer) -> Bool { lacksDiskSpace(server) || room.halted.contains(server.slot) }
@@ -38,13 +39,12 @@ extension Kernel {
         room.spaceFailures.expire(at: now)
         guard isOutOfDiskSpace || room.halted.leastBytes > 0, room.nextStarvationReport <= now else { return }
         // Each pause between two attempts to receive a snapshot has a report.
-        room.nextStarvationReport = now + (Self.fullDiskPause - .seconds(1))
+        room.nextStarvationReport = now + (IncomingTransfer.fullDiskPause - .seconds(1))
         for server in servers where server.core.role == .leader && cannotWriteFiles(server) {
             handOverForDiskSpace(server)
         }
         let wasteful = mostWastefulServer
-        for server in servers where isStarved(server) && server.storage.incoming == nil && !server.storage.isInstalling
-        {
+        for server in servers where isStarved(server) && server.log.incoming == nil && !server.log.work.isInstalling {
             guard let peer = server.core.leader.flatMap(server.peer),
                 let report = starvationReport(of: server, isWasteful: server === wasteful)
             else {
@@ -70,10 +70,10 @@ extension Kernel {
         guard
             lacksMemory
                 || lacksDiskSpace(server) && room.capacity.room.disk != nil
-                    && server.storedBytes > server.storagePolicy.idleSlackBytes
+                    && server.log.storedBytes > server.log.policy.idleSlackBytes
         else { return nil }
         let capacity = room.capacity.capacity(
-            replacing: size(of: server), storedBytes: server.storedBytes, isWasteful: isWasteful)
+            replacing: size(of: server), storedBytes: server.log.storedBytes, isWasteful: isWasteful)
         return StarvationReport(
             member: server.stray, applied: isWasteful ? .zero : min(server.applied, server.core.durableIndex),
             capacity: capacity,
@@ -91,11 +91,11 @@ extension Kernel {
         guard member.nodeID == peer.id, !server.cannotServe else { return }
         let leader = StarvedMembers.Leader(
             size: size(of: server), applied: server.applied,
-            snapshot: min(server.storage.floor?.index ?? .zero, server.storage.tailLimit))
+            snapshot: min(server.log.floorIndex, server.log.reclaiming.tailLimit))
         let wasLogged = server.tenure?.starved.isFreeingSpace(on: member.nodeID, at: now) == true
         switch server.tenure?.starved.step(for: report, from: member.nodeID, leader: leader, at: now) {
         case .wait, nil: break
-        case .takeSnapshot: if !server.storage.isWritingSnapshot { reclaim(of: server, through: server.applied) }
+        case .takeSnapshot: if !server.log.work.isWritingSnapshot { logs.reclaim(server, through: server.applied) }
         case .replace:
             // While an archiver holds the whole log, a new member would receive that log instead of the snapshot.
             if server.core.logTerms.baseIndex > .zero { scheduleReplacement(of: member.uid, in: server) }

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -11,7 +12,7 @@ extension Kernel {
     func measureState(of server: HostedServer) {
         let bytes =
             server.machine.estimatedMemoryBytes
-            ?? (server.machine is AbsentMachine ? 0 : Int(clamping: server.storage.snapshots.newestBytes))
+            ?? (server.machine is AbsentMachine ? 0 : Int(clamping: server.log.snapshots.newestBytes))
         room.states.note(bytes: bytes, history: server.machine.historyBytes, of: server.slot)
         if let plan = room.capacity.plan { room.restores?.setFree(plan.ceiling - room.states.bytes) }
     }
@@ -26,7 +27,7 @@ extension Kernel {
     func forgetEarlierSizes(of server: HostedServer) {
         if room.capacity.plan != nil, room.states.hasShrunk(server.slot) {
             // New members must begin from it too. They would apply the whole log if its first entry were still there.
-            server.storage.tailLimit = max(server.storage.tailLimit, LogIndex(1))
+            logs.limitTail(of: server, toAfter: LogIndex(1))
         }
         room.states.snapshotEnded(of: server.slot)
         if server.hasMachine { measureStateAndSnapshot(of: server) }
@@ -71,7 +72,7 @@ extension Kernel {
         guard let plan = room.capacity.plan else { return }
         if room.states.peakBytes > max(plan.snapshotLevel, room.states.bytes + plan.snapshotLevel - plan.states) {
             for slot in room.states.mostShrunk {
-                if let server = servers[slot: slot], !server.storage.isWritingSnapshot { takeSnapshotSoon(of: server) }
+                if let server = servers[slot: slot], !server.log.work.isWritingSnapshot { takeSnapshotSoon(of: server) }
             }
         }
         guard room.restores?.claimedBytes == 0, let slot = room.halted.next(within: memoryForHaltedServers, at: now),

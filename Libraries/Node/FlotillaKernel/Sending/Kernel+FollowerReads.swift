@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -15,26 +16,21 @@ extension Kernel {
     func startWaitingFetches(for peer: Peer) {
         while let flow = peer.fetches.next() {
             // The leader asks again when its read has ended, or is to be retried.
-            guard let server = servers[flow: flow], !server.storage.isFetching, server.storage.readRetryAt == nil,
+            guard let server = servers[flow: flow], !server.segmentReads.isFetching, server.segmentReads.retryAt == nil,
                 let next = server.nextIndex(for: peer), next < server.table.firstIndex,
-                !server.storage.fetched.contains(where: { $0.holds(next) })
+                !server.segmentReads.fetched.contains(where: { $0.holds(next) })
             else { continue }
-            let slices = server.storage.segments.slices(from: next, through: server.table.firstIndex.previous)
+            let slices = server.log.segments.slices(from: next, through: server.table.firstIndex.previous)
             guard let first = slices.first else { continue }
-            server.storage.isFetching = true
-            server.storage.fetchEpoch = server.core.logEpoch
+            server.segmentReads.beginFetch(in: server.core.logEpoch)
             peer.fetches.hold(FetchTurns.readBytes, next: next, by: flow, at: now)
             start(.read(slices, maxBytes: FetchTurns.readBytes), of: server.uid, .fetch(first.firstEntry))
         }
     }
 
     func fetched(_ regions: [MemoryTable.Region], for server: HostedServer) {
-        server.storage.isFetching = false
+        server.segmentReads.endFetch(regions, in: server.core.logEpoch)
         server.counters.entriesFetched += UInt64(regions.reduce(0) { $0 + $1.count })
-        // Entries that were truncated meanwhile are not in the log any more, even if the log is as long again.
-        if server.core.logEpoch == server.storage.fetchEpoch {
-            server.storage.fetched.append(regions)
-        }
         step(server, .entriesFetched)
     }
 
@@ -42,15 +38,16 @@ extension Kernel {
     func releaseFetchedEntries(of server: HostedServer) {
         var needed: [LogIndex] = []
         for case let peer? in server.members.map(\.peer) {
-            if let next = server.nextIndex(for: peer), let read = server.storage.fetched.last(where: { $0.holds(next) })
+            if let next = server.nextIndex(for: peer),
+                let read = server.segmentReads.fetched.last(where: { $0.holds(next) })
             {
                 peer.fetches.hold(read.reduce(0) { $0 + $1.bytes.readableBytes }, next: next, by: server.flow, at: now)
                 needed.append(next)
-            } else if !server.storage.isFetching {
+            } else if !server.segmentReads.isFetching {
                 peer.fetches.release(server.flow)
             }
         }
-        server.storage.fetched.removeAll { !needed.contains(where: $0.holds) }
+        server.segmentReads.releaseFetched { !needed.contains(where: $0.holds) }
     }
 
     /// Takes the room from servers whose followers accept nothing, if others wait for it.
@@ -58,8 +55,8 @@ extension Kernel {
         for peer in peers where peer.fetches.hasWaiting {
             for flow in peer.fetches.stuckFlows(for: configuration.raft.electionTimeout * 2, at: now) {
                 let server = servers[flow: flow]
-                guard !peer.window.isWaiting(flow), server?.storage.isFetching != true else { continue }
-                server?.storage.fetched = []
+                guard !peer.window.isWaiting(flow), server?.segmentReads.isFetching != true else { continue }
+                server?.segmentReads.releaseFetched()
                 peer.fetches.release(flow)
             }
         }

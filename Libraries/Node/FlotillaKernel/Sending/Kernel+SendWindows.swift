@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -15,7 +16,7 @@ extension Kernel {
         server.core.flush(log: LogView(server), links: ServerLinks(server), now: now, actions: &actions)
         perform(&actions, for: server)
         updateRemovalStatus(of: server)
-        if !server.isPlain, !server.storage.fetched.isEmpty { releaseFetchedEntries(of: server) }
+        if !server.isPlain, !server.segmentReads.fetched.isEmpty { releaseFetchedEntries(of: server) }
     }
 
     /// Whether bulk data waits that could be sent once this turn's output is.
@@ -60,7 +61,7 @@ extension Kernel {
     /// their turn, and in the snapshots that it receives.
     func queuedBytes(for peer: Peer) -> Int {
         guard peer.isUp, let link = peer.link else { return 0 }
-        let receiving = trackedServers.filter { !$0.isDeleted && !$0.storage.outgoing.isEmpty }.map(\.flow)
+        let receiving = trackedServers.filter { !$0.isDeleted && !$0.log.outgoing.isEmpty }.map(\.flow)
         return Set(peer.window.waitingFlows + peer.fetches.waitingFlows + receiving).reduce(link.unsentBytes) {
             sum, flow in
             guard let server = servers[flow: flow] else { return sum }
@@ -110,7 +111,7 @@ extension HostedServer {
         let count = table.lastIndex.next - table.firstIndex
         let inMemory = table.byteCount / max(1, count) * max(0, min(count, table.lastIndex.next - first))
         guard first < table.firstIndex else { return inMemory }
-        return storage.segments.slices(from: first, through: table.firstIndex.previous).reduce(inMemory) { sum, slice in
+        return log.segments.slices(from: first, through: table.firstIndex.previous).reduce(inMemory) { sum, slice in
             let average = slice.segment.entryBytes / max(1, slice.segment.count)
             return sum + average * (slice.range.upperBound.next - slice.range.lowerBound)
         }
@@ -118,10 +119,11 @@ extension HostedServer {
 
     /// About how much a node lacks of the snapshot that it receives, and of the log behind it; `nil` if it receives none.
     fileprivate func bytesLeftOfTransfer(to node: Peer) -> Int? {
-        guard let transfer = storage.outgoing.first(where: { peer(of: $0.key) === node })?.value,
+        guard let member = log.outgoing.members.first(where: { peer(of: $0) === node }),
+            let transfer = log.outgoing[member],
             let file = transfer.file
         else { return nil }
         let size = file.liveCount > 0 ? min(liveBytes, 1 << 40) : Int(clamping: file.bytes)
-        return max(0, size - transfer.chunks.acknowledgedBytes) + bytesOfLog(from: file.index.next)
+        return max(0, size - transfer.acknowledgedBytes) + bytesOfLog(from: file.index.next)
     }
 }

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -76,9 +77,16 @@ package final class HostedServer {
     // MARK: Settings and files
 
     package let creation: ServerCreation
-    /// How much of its log it keeps, and how often it takes snapshots.
-    let storagePolicy: StoragePolicy
-    package internal(set) var storage: ServerStorage { didSet { isPlain = false } }
+    package let log: ServerLog
+    package internal(set) var segmentReads = SegmentReads() { didSet { isPlain = false } }
+    package internal(set) var restore = MachineRestore() { didSet { isPlain = false } }
+    /// The state machine does not need the log through this index.
+    var releaseCursor = LogIndex.zero { didSet { isPlain = false } }
+    /// Whether the state machine has asked for a checkpoint.
+    var wantsCheckpoint = false { didSet { isPlain = false } }
+    var snapshotRetry = SnapshotRetry() { didSet { isPlain = false } }
+    /// The client that waits until its snapshot chunk is written, or until its snapshot is installed.
+    var uploader: RequestTicket?
 
     // MARK: Life cycle
 
@@ -189,29 +197,27 @@ package final class HostedServer {
     /// Set once this member differs from a majority and has to halt.
     @Indirect var divergence: Divergence? { didSet { isPlain = false } }
 
-    // MARK: The kernel's lists
-
     init(
-        slot: Int, creation: ServerCreation, core: RaftServer, table: MemoryTable, machine: HostedMachine,
-        storage: ServerStorage, restart: RestartPoint, storagePolicy: StoragePolicy, answerRoom: AnswerRoom
+        slot: Int, creation: ServerCreation, core: RaftServer, machine: HostedMachine, log: ServerLog,
+        restart: RestartPoint, answerRoom: AnswerRoom
     ) {
         reads = WaitingReads(flow: Self.flow(ofSlot: slot), room: answerRoom)
-        self.storagePolicy = storagePolicy
         self.slot = slot
         self.creation = creation
         uid = creation.uid
         clusterID = creation.clusterID
         isCatalogue = creation.clusterName.isCatalogue
         self.core = core
-        self.table = table
+        table = log.table
         self.machine = machine
-        self.storage = storage
+        self.log = log
         self.restart = restart
         recordedApplied = restart.applied
+        log.attach(to: self)
     }
 
     /// Whether its machine exists. It does not while it is restored from a snapshot, or while that can't be read.
-    package var hasMachine: Bool { isPlain || !storage.isRestoring && !storage.isMachineMissing }
+    package var hasMachine: Bool { isPlain || !restore.isRunning && !restore.isMachineMissing }
 
     /// When its consensus or its machine next needs to be told the time.
     var deadline: Instant? {
@@ -224,8 +230,8 @@ package final class HostedServer {
     /// Whether it applies nothing for now: the machine has halted, or waits for entries that can't be read. When it
     /// goes on, it reads entries from segments, so it needs none in memory.
     var isApplyStalled: Bool {
-        failure != nil || storage.unreadSince != nil
-            || (storage.readRetryAt != nil || storage.repair != nil) && applied.next < table.firstIndex
+        failure != nil || restore.unreadSince != nil
+            || (segmentReads.retryAt != nil || log.isRepairing) && applied.next < table.firstIndex
     }
 
     /// Entries through this index may leave memory once they are in segments. Uncommitted ones stay, since another
@@ -236,7 +242,7 @@ package final class HostedServer {
     }
 
     /// Whether another member should lead in its place, since it can't apply what is committed.
-    var cannotServe: Bool { failure != nil || !hasMachine || storage.readRetryAt != nil }
+    var cannotServe: Bool { failure != nil || !hasMachine || segmentReads.retryAt != nil }
 
     /// The memory of the properties that each step of the consensus needs.
     var memoryOfSteps: MemoryRange {

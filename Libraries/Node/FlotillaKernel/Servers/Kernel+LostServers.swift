@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -49,7 +50,7 @@ extension Kernel {
                     uid: uid, clusterID: cluster, index: end?.index ?? .zero, term: end?.term ?? Tombstone.serverOnly))
         }
         if let end { rememberHistory(of: end) }
-        releaseLogFiles()
+        logs.releaseLogFiles()
     }
 
     // MARK: On other nodes

@@ -1,5 +1,6 @@
 import DequeModule
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -29,11 +30,11 @@ extension Kernel {
                 because: "its Raft log is inconsistent: \(found?.inconsistency ?? "its terms decrease")")
         }
         let (machine, failure) = makeMachineOrFail(for: recovered.creation, next: recovered.lastApplied.next)
+        let log = ServerLog(
+            uid: recovered.creation.uid, cluster: recovered.creation.clusterID, table: recovered.table,
+            files: recovered.files, policy: storagePolicies.policy(for: recovered.creation.clusterName))
         let server = host(
-            recovered.creation, machine: machine, state: state, table: recovered.table,
-            storage: ServerStorage(
-                uid: recovered.creation.uid, cluster: recovered.creation.clusterID, files: recovered.files,
-                flushed: recovered.table.firstIndex.previous),
+            recovered.creation, machine: machine, state: state, log: log,
             restart: RestartPoint(
                 applied: max(recovered.lastApplied, recovered.snapshot.index), lastIndex: state.logTerms.lastIndex,
                 term: state.hardState.term))
@@ -64,14 +65,11 @@ extension Kernel {
 
     /// Restores the machine from the snapshot that precedes the log, if there is one.
     func restoreFromSnapshot(_ server: HostedServer) {
-        guard let file = server.storage.floor else { return }
+        guard let file = server.log.floor else { return }
         server.applied = file.index
         server.appliedTerm = file.term
-        server.storage.wantsCompaction = true
-        // The count is not stored, so a node that restarts often would never reach a major compaction.
-        server.storage.minorCompactions = configuration.minorCompactions
         guard server.failure == nil else { return }
-        server.storage.isMachineMissing = true
+        server.restore.markMachineMissing(afterInstallation: false)
         restoreMachine(of: server, from: file, nil)
     }
 
@@ -129,16 +127,15 @@ extension Kernel {
 
     /// Makes a server and puts it into the kernel's tables.
     func host(
-        _ creation: ServerCreation, machine: HostedMachine, state: RecoveredState, table: MemoryTable,
-        storage: ServerStorage, restart: RestartPoint
+        _ creation: ServerCreation, machine: HostedMachine, state: RecoveredState, log: ServerLog, restart: RestartPoint
     ) -> HostedServer {
         var core = RaftServer(
             uid: creation.uid, settings: configuration.raft, recovered: state, seed: random.next(), now: now)
         core.isGated = true
         core.setLastChoice(willingness != .willing, now: now)
         let server = HostedServer(
-            slot: servers.nextSlot, creation: creation, core: core, table: table, machine: machine, storage: storage,
-            restart: restart, storagePolicy: storagePolicies.policy(for: creation.clusterName), answerRoom: answerRoom)
+            slot: servers.nextSlot, creation: creation, core: core, machine: machine, log: log,
+            restart: restart, answerRoom: answerRoom)
         server.mayTrap = !registry.isProven(creation.machine)
         servers.insert(server)
         measureState(of: server)

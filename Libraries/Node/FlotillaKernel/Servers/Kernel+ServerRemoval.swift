@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -66,7 +67,7 @@ extension Kernel {
                 term: end?.term ?? (isGivenUp ? .zero : Tombstone.serverOnly)))
         if let end { rememberHistory(of: end) }
         output.events.append(.serverDeleted(server.creation.id, server.creation.clusterID))
-        releaseLogFiles()
+        logs.releaseLogFiles()
     }
 
     // MARK: Tables
@@ -95,7 +96,6 @@ extension Kernel {
         room.states.remove(server.slot)
         room.halted.remove(server.slot)
         serversWithLostMembers.removeAll { $0 === server }
-        serversInRepair.removeAll { $0 === server }
         endingServers.removeAll { $0 === server }
         links.forget(server)
     }
@@ -108,11 +108,7 @@ extension Kernel {
         respond(.error(error), to: server.snapshotWaiters.takeAll())
         respond(.error(error), to: server.applyWaiters.takeAll())
         respond(.error(error), to: server.logWaiters.takeAll())
-        endTransfer(of: server, error)
-        if let uploader = server.storage.installWaiter {
-            server.storage.installWaiter = nil
-            respond(.error(error), to: uploader)
-        }
+        logs.close(server, because: error)
         reject(server.delayed.takeAll() + server.lowPriority.takeAll(), by: server, error)
         refuseWaitingWork(of: server, error)
         // The other members may have the entry that ends the cluster, and commit it.
@@ -141,7 +137,7 @@ extension Kernel {
         jobs.values.contains { job in
             guard job.server == server.uid else { return false }
             switch job.work {
-            case .commit, .writeChunk, .repair: return true
+            case .log(let work): return work.blocksStopping
             case .restore(_, _, let metadata, _): return metadata != nil
             default: return false
             }

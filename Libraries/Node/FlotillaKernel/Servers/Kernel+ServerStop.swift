@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -194,9 +195,9 @@ extension Kernel {
         removeFromLists(server)
         server.isDeleted = true
         let standIn = HostedServer(
-            slot: server.slot, creation: server.creation, core: recoveredCore(of: server), table: server.table,
-            machine: AbsentMachine(), storage: server.storage.stopped,
-            restart: restartPoint(of: server), storagePolicy: server.storagePolicy, answerRoom: answerRoom)
+            slot: server.slot, creation: server.creation, core: recoveredCore(of: server),
+            machine: AbsentMachine(), log: ServerLog(succeeding: server.log, isStarting: false),
+            restart: restartPoint(of: server), answerRoom: answerRoom)
         standIn.isStopped = true
         standIn.applied = server.applied
         standIn.appliedTerm = server.appliedTerm
@@ -285,10 +286,7 @@ extension Kernel {
     /// Why a stopped server can't start yet; `nil` if it can. It goes on from what is durable and from its newest
     /// snapshot, so both must have been written.
     private func refusalOfStart(of server: HostedServer) -> FlotillaError? {
-        let storage = server.storage
-        let isWriting =
-            storage.isWritingSnapshot
-            || storage.snapshots.newestIndex > storage.floor?.index ?? .zero
+        let isWriting = server.log.work.isWritingSnapshot || server.log.snapshots.newestIndex > server.log.floorIndex
         guard stopped.pendingWrites[server.uid] != nil || isWriting else { return nil }
         return FlotillaError(.busy, "\(server.creation.id) has not stopped yet")
     }
@@ -301,14 +299,12 @@ extension Kernel {
         room.states.remove(standIn.slot)
         let (machine, failure) = makeMachineOrFail(for: standIn.creation, next: standIn.applied.next)
         let server = host(
-            standIn.creation, machine: machine, state: standIn.core.stateToRecover, table: standIn.table,
-            storage: standIn.storage, restart: standIn.restart)
+            standIn.creation, machine: machine, state: standIn.core.stateToRecover,
+            log: ServerLog(succeeding: standIn.log, isStarting: true), restart: standIn.restart)
         server.recordedApplied = standIn.recordedApplied
         server.logClock = standIn.logClock
         server.counters = standIn.counters
         server.leftBehind = standIn.leftBehind
-        // The last snapshot may have failed before the stop or after it. This machine is a new one.
-        server.storage.snapshotRetry.reset()
         if let failure { halt(server, failure, isLocal: true) }
         restoreFromSnapshot(server)
         for peer in server.sharingPeers where peer.isUp { exchangeLeaderships(with: peer) }

@@ -32,6 +32,11 @@ final class ServerTable: Sequence {
         guesses.note(uid, slot: server.slot, of: slots.count)
         return server
     }
+    /// The running server to which a message is addressed.
+    subscript(address: ConsensusAddress) -> HostedServer? {
+        self[address.target].flatMap { $0.clusterID == address.cluster ? $0 : nil }
+    }
+
     subscript(cluster: ClusterID) -> HostedServer? { byCluster[cluster] }
     subscript(name: ClusterName) -> HostedServer? { byName[name] }
 

@@ -25,7 +25,7 @@ extension Kernel {
             return haltWithoutMachine(
                 server, file, metadata, because: MachineFailure(index: next, message: error.message))
         }
-        server.storage.restoring = file
+        server.restore.begin(from: file)
         checkFitnessToLead(of: server)
         let claim =
             server.isCatalogue ? nil : room.restores.map { RestoreRoom.Claim(for: Int(clamping: file.bytes), in: $0) }
@@ -52,9 +52,8 @@ extension Kernel {
         do throws(WireError) { machine = try restorer.finish() } catch {
             throw StorageError(.machine, "the state machine rejects it: \(error.message)")
         }
-        server.storage.restoring = nil
-        server.storage.unreadSince = nil
-        server.storage.isMachineMissing = false
+        let owesInstallNotice = server.restore.owesInstallNotice
+        server.restore.succeed()
         checkFitnessToLead(of: server)
         guard machine.versions.contains(version) else {
             let next = (metadata?.index ?? server.applied).next
@@ -71,9 +70,7 @@ extension Kernel {
             let old = server.machine
             setMachine(machine, of: server)
             server.machineVersion = version
-            guard server.storage.isUnreadInstalled else { return }
-            server.storage.isUnreadInstalled = false
-            notifyInstalled(server, replacing: old)
+            if owesInstallNotice { notifyInstalled(server, replacing: old) }
         }
     }
 
@@ -84,8 +81,7 @@ extension Kernel {
     func installUnread(_ file: SnapshotFile, _ metadata: SnapshotMetadata, for server: HostedServer) -> Bool {
         let isNeeded = file.index > server.applied
         if isNeeded {
-            server.storage.isMachineMissing = true
-            server.storage.isUnreadInstalled = true
+            server.restore.markMachineMissing(afterInstallation: true)
             checkFitnessToLead(of: server)
         }
         install(server.machine, file, metadata, for: server)

@@ -1,55 +1,42 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
 /// Replaces the state and the log of a server by a snapshot from another member or a client.
 extension Kernel {
-    /// Starts to install a snapshot that was received completely, as soon as no other job changes the server's files
-    /// and its term is durable in the write-ahead log: no entry may be newer than the durable term.
-    func installIfWhole(_ server: HostedServer) {
-        guard let incoming = server.storage.incoming, incoming.isWhole, !server.storage.isWritingSegments,
-            !server.storage.isWritingSnapshot, !server.storage.isRestoring,
-            server.core.durableTerm >= incoming.name.term
-        else { return }
-        guard incoming.name.index > server.core.commitIndex else {
-            return abandonTransfer(of: server)
+    /// Informs the state machine and the uploading client about a snapshot that `LogStore` receives.
+    func handle(_ event: TransferEvent, of server: HostedServer) {
+        switch event {
+        case .started(let name, let replaced):
+            if let replaced {
+                let reason = "\(server.creation.id) receives snapshot \(name) instead of \(replaced)"
+                answerUploader(of: server, .error(FlotillaError(.busy, reason)))
+            }
+            trackTimeouts(of: server)
+            queueRole(.receivingSnapshot, of: server)
+        case .chunkWritten(let next): answerUploader(of: server, .archive(.restored(next: next)))
+        case .committed(let file, let metadata):
+            server.restore.forgetUnread()
+            restoreMachine(of: server, from: file, metadata)
+        case .failed(let failure):
+            if server.core.role == .follower { queueRole(.follower, of: server) }
+            answerUploader(of: server, .error(FlotillaError(failure, of: server.creation.id)))
         }
-        server.storage.isWritingSegments = true
-        server.storage.isWritingSnapshot = true
-        server.storage.truncatedFrom = nil
-        start(.commit(incoming.name), of: server.uid, .commit(incoming.name))
     }
 
-    /// The received snapshot and its live entries are durable. Now the machine is restored from it.
-    ///
-    /// Until the log is replaced too, no entry of the old log may be written into a segment. Such a segment would count
-    /// as newer than those of the snapshot, and hide them.
-    func committed(
-        _ name: SnapshotName, _ file: SnapshotFile, _ metadata: SnapshotMetadata, _ segments: [Segment],
-        for server: HostedServer
-    ) {
-        server.storage.installWaiter = server.storage.incoming?.uploader
-        server.storage.incoming = nil
-        server.storage.receivesFrom = nil
-        server.storage.isInstalling = true
-        // An older snapshot that could not be read is not needed any more.
-        server.storage.unreadSnapshot = nil
-        server.storage.unreadSince = nil
-        server.storage.isUnreadInstalled = false
-        server.storage.snapshots.insert(file)
-        for segment in segments { _ = server.storage.segments.add(segment) }
-        restoreMachine(of: server, from: file, metadata)
+    /// Continues from a committed snapshot with the restored state machine.
+    func install(_ machine: HostedMachine, _ file: SnapshotFile, _ metadata: SnapshotMetadata, for server: HostedServer)
+    {
+        logs.install(file, for: server) { replaceState(of: server, with: machine, file, metadata) }
+        answerUploader(of: server, .archive(.restored(next: nil)))
     }
 
-    /// Continues from the snapshot with the restored machine.
-    func install(
-        _ machine: HostedMachine, _ file: SnapshotFile, _ metadata: SnapshotMetadata, for server: HostedServer
+    private func replaceState(
+        of server: HostedServer, with machine: HostedMachine, _ file: SnapshotFile, _ metadata: SnapshotMetadata
     ) {
-        server.storage.isInstalling = false
-        server.storage.isWritingSnapshot = false
-        server.storage.flushed = max(server.storage.flushed, file.index)
-        if file.index >= server.applied { server.storage.snapshotRetry.reset() }
+        if file.index >= server.applied { server.snapshotRetry.reset() }
         if file.index > server.applied {
             let old = server.machine
             setMachine(machine, of: server)
@@ -59,7 +46,7 @@ extension Kernel {
             if server.failure == nil, server.hasMachine { notifyInstalled(server, replacing: old) }
             if metadata.time > server.logClock.newestEntry { server.logClock.follow(metadata.time, at: now) }
             startCountingBytes(of: server)
-            server.storage.replay = []
+            server.segmentReads.releaseReplay()
         }
         server.counters.snapshotsInstalled += 1
         rejectCoveredCommands(of: server, through: file.index)
@@ -69,13 +56,6 @@ extension Kernel {
                 index: file.index, term: file.term,
                 configuration: (metadata.configurationIndex, metadata.configuration)))
         refreshMembers(of: server)
-        output.records.append(.snapshotFloor(server.uid, file.index, file.term))
-        releaseMemory(of: server)
-        server.storage.isWritingSegments = false
-        if let uploader = server.storage.installWaiter {
-            server.storage.installWaiter = nil
-            respond(.archive(.restored(next: nil)), to: uploader)
-        }
     }
 
     /// Rejects the commands that the snapshot covers: this server does not apply them, so it never has their replies.
@@ -91,15 +71,23 @@ extension Kernel {
         displace(server.pending.takePlaces(from: index.next), of: server)
         memoryBytes -= server.table.byteCount
         server.table.reset(after: index)
-        // No segment may show entries of the old log, neither before the snapshot's last entry nor behind it.
-        server.storage.segments.truncate(from: LogIndex(1))
-        server.storage.flushed = index
-        server.storage.truncatedFrom = min(server.storage.truncatedFrom ?? index.next, index.next)
-        server.storage.fetched = []
+        logs.reset(server, after: index)
+        server.segmentReads.releaseFetched()
         server.restart.lastIndex = min(server.restart.lastIndex, index)
-        output.records.append(.truncated(server.uid, from: index.next))
-        closedFiles.truncate(server.uid, from: index.next)
         clusterEndTruncated(of: server)
         refreshMembers(of: server)
+    }
+}
+
+extension FlotillaError {
+    fileprivate init(_ failure: TransferFailure, of server: ServerID) {
+        switch failure {
+        case .abandoned:
+            self = FlotillaError(.timeout, "the snapshot transfer was abandoned: its chunks arrived too slowly")
+        case .notWritten(let name, let error):
+            let reason = "snapshot \(name) of \(server) can't be installed: \(error.message)"
+            self = FlotillaError(error.cause?.isOutOfSpace == true ? .busy : .internalError, reason)
+        case .cancelled(let error): self = error
+        }
     }
 }

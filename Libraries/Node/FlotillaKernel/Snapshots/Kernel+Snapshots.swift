@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -6,38 +7,35 @@ import NIOCore
 
 /// Takes snapshots and checkpoints of the machines of this node.
 extension Kernel {
-    /// The shortest time between two replacements of a server's damaged snapshot.
-    private static let replacementInterval = Duration.seconds(30)
-
     // MARK: When
 
     /// Takes a snapshot if one is due: enough bytes were applied since the last, the machine has released enough of the
     /// log, or a client waits for one.
     func takeSnapshotIfDue(of server: HostedServer) {
         if server.isPlain, server.bytesSinceSnapshot < server.snapshotDistance { return }
-        guard !server.storage.isWritingSnapshot, server.hasMachine, server.failure == nil, server.ending == nil,
+        guard !server.log.work.isWritingSnapshot, server.hasMachine, server.failure == nil, server.ending == nil,
             server.applied != server.core.endIndex
         else { return }
         // If a written snapshot covers what a client waits for, it gets its response when the record of that snapshot
         // is durable. No other snapshot is needed.
-        let newest = server.storage.snapshots.newestIndex
+        let newest = server.log.snapshots.newestIndex
         let isRequested = server.snapshotWaiters.contains { $0 > newest }
-        guard server.storage.snapshotRetry.allowsAttempt(isRequested: isRequested) else { return }
-        if bytesToSnapshot(of: server) <= 0 || server.storage.isSnapshotDamaged {
+        guard server.snapshotRetry.allowsAttempt(isRequested: isRequested) else { return }
+        if bytesToSnapshot(of: server) <= 0 || server.log.damagedSnapshots.needsReplacement {
             takeSnapshot(of: server, .snapshot)
         } else if isCursorFarEnough(server) {
             if !promoteCheckpoint(of: server) { takeSnapshot(of: server, .snapshot) }
         } else if isRequested {
             takeSnapshot(of: server, .snapshot)
-        } else if server.storage.wantsCheckpoint, isFarFromCheckpoint(server) {
+        } else if server.wantsCheckpoint, isFarFromCheckpoint(server) {
             takeSnapshot(of: server, .checkpoint)
         }
     }
 
     /// Whether a snapshot or a checkpoint may become due for another reason than the bytes that are applied.
     func isSnapshotWanted(of server: HostedServer) -> Bool {
-        server.storage.isSnapshotDamaged || isCursorFarEnough(server) || !server.snapshotWaiters.isEmpty
-            || server.storage.wantsCheckpoint
+        server.log.damagedSnapshots.needsReplacement || isCursorFarEnough(server) || !server.snapshotWaiters.isEmpty
+            || server.wantsCheckpoint
     }
 
     /// How many more bytes a server applies until its next snapshot.
@@ -48,7 +46,7 @@ extension Kernel {
     /// The bytes from one snapshot to the next: at least as many as the last snapshot has, so that snapshots never cost
     /// more than the log.
     func snapshotDistance(of server: HostedServer) -> Int {
-        max(server.storagePolicy.snapshotBytes, Int(clamping: server.storage.snapshots.newestBytes))
+        max(server.log.policy.snapshotBytes, Int(clamping: server.log.snapshots.newestBytes))
     }
 
     /// Counts the bytes until the next snapshot, from a random value on, so that members don't take theirs at the same
@@ -64,42 +62,16 @@ extension Kernel {
     }
 
     private func isCursorFarEnough(_ server: HostedServer) -> Bool {
-        let last = server.storage.snapshots.newestIndex
-        return server.storage.cursor >= last + server.storagePolicy.snapshotInterval
+        let last = server.log.snapshots.newestIndex
+        return server.releaseCursor >= last + server.log.policy.snapshotInterval
     }
 
     /// Checkpoints keep a distance, because each contains the whole state and a machine may ask for one with every
     /// command.
     private func isFarFromCheckpoint(_ server: HostedServer) -> Bool {
-        let snapshots = server.storage.snapshots
+        let snapshots = server.log.snapshots
         let last = max(snapshots.newestIndex, snapshots.checkpoints.last?.index ?? .zero)
-        return server.applied >= last + server.storagePolicy.checkpointInterval
-    }
-
-    /// Replaces a snapshot that can't be read by a new one, which may have the same index. Members that were receiving
-    /// it are offered the new one.
-    ///
-    /// - Parameter isDamaged: whether its bytes are wrong. If the disk only refuses to read them, it may return them
-    ///   later.
-    /// - Returns: `false` if the file is not a snapshot of the server.
-    func replaceSnapshot(_ name: String, of server: HostedServer, isDamaged: Bool) -> Bool {
-        guard let file = server.storage.snapshots.snapshots.first(where: { $0.name == name }) else { return false }
-        for uid in server.storage.outgoing.keys.sorted() where server.storage.outgoing[uid]?.file == file {
-            server.storage.outgoing[uid] = OutgoingTransfer(at: now)
-        }
-        // The disk may not return the new snapshot either, so it is not written to again and again.
-        let isRecent = server.storage.snapshotReplacedAt.map { now < $0 + Self.replacementInterval } ?? false
-        let isNewest = file == server.storage.snapshots.newestSnapshot
-        guard !isNewest || !isRecent else { return true }
-        if isDamaged {
-            let known = server.storage.damagedSnapshots.filter(server.storage.snapshots.snapshots.contains)
-            server.storage.damagedSnapshots = known.filter { $0 != file } + [file]
-        }
-        guard isNewest else { return true }
-        server.storage.snapshotReplacedAt = now
-        server.storage.isSnapshotDamaged = true
-        markDirty(server)
-        return true
+        return server.applied >= last + server.log.policy.checkpointInterval
     }
 
     // MARK: Clients that wait for a snapshot
@@ -107,7 +79,7 @@ extension Kernel {
     /// A client wants a snapshot now.
     func takeSnapshot(of server: HostedServer, for ticket: RequestTicket) {
         if let failure = server.failure { return respond(.error(halted(server, failure)), to: ticket) }
-        guard server.applied > server.storage.floor?.index ?? .zero else { return respond(.done, to: ticket) }
+        guard server.applied > server.log.floorIndex else { return respond(.done, to: ticket) }
         wait(ticket, for: server.applied, in: &server.snapshotWaiters)
         markDirty(server)
     }
@@ -117,29 +89,27 @@ extension Kernel {
     /// Schedules another attempt, and tells the waiting clients if the state machine is the cause.
     func snapshotFailed(_ cause: SnapshotRetry.Cause, at index: LogIndex, for server: HostedServer) {
         // Only the first of consecutive failures is logged. The overview shows the latest reason.
-        if case .machine(let reason) = cause, !server.storage.snapshotRetry.hasMachineFault {
+        if case .machine(let reason) = cause, !server.snapshotRetry.hasMachineFault {
             output.events.append(.snapshotFailed(server.creation.id, reason))
         }
-        server.storage.snapshotRetry.recordFailure(cause, at: now)
+        server.snapshotRetry.recordFailure(cause, at: now)
         takeSnapshotSoon(of: server)
         let message: String
         switch cause {
-        case .diskFull:
-            retryWritesAt = now + .seconds(1)
-            return
+        case .diskFull: return
         case .unsupported: message = "the state machine of \(server.creation.id) does not support snapshots"
         case .machine(let reason): message = "the snapshot of \(server.creation.id) failed: \(reason)"
         }
         // A request for a later state gets its own attempt, because that state may be valid.
-        let written = server.storage.snapshots.newestIndex
+        let written = server.log.snapshots.newestIndex
         let refused = server.snapshotWaiters.take { $0.awaited > written && $0.awaited <= index }
         respond(.error(FlotillaError(.unsupported, message)), to: refused)
     }
 
     /// Called once a second.
     func retrySnapshotIfDue(of server: HostedServer) {
-        guard server.storage.snapshotRetry.isDue(at: now) else { return }
-        server.storage.snapshotRetry.endPause()
+        guard server.snapshotRetry.isDue(at: now) else { return }
+        server.snapshotRetry.endPause()
         markDirty(server)
     }
 
@@ -151,13 +121,14 @@ extension Kernel {
     /// All applied entries must be durable here, since the snapshot may need entries of the log.
     private func takeSnapshot(of server: HostedServer, _ kind: SnapshotKind) {
         let index = server.applied
-        let newest = server.storage.snapshots.newestIndex
-        guard index > newest || index == newest && server.storage.isSnapshotDamaged, index <= server.core.durableIndex,
+        let newest = server.log.snapshots.newestIndex
+        guard index > newest || index == newest && server.log.damagedSnapshots.needsReplacement,
+            index <= server.core.durableIndex,
             let configuration = server.core.configuration(at: index)
         else { return }
-        if kind == .snapshot, let checkpoint = server.storage.snapshots.checkpoints.last, checkpoint.index == index {
+        if kind == .snapshot, let checkpoint = server.log.snapshots.checkpoints.last, checkpoint.index == index {
             startCountingBytes(of: server)
-            return promote(checkpoint, of: server)
+            return logs.promote(checkpoint, of: server)
         }
         guard let frozen = server.machine.freeze() else {
             let cause: SnapshotRetry.Cause =
@@ -167,8 +138,7 @@ extension Kernel {
         let sessions = server.machine.sessions
         measureStateAndSnapshot(of: server)
         room.states.snapshotBegan(of: server.slot)
-        server.storage.isWritingSnapshot = true
-        server.storage.wantsCheckpoint = false
+        server.wantsCheckpoint = false
         if kind == .snapshot { startCountingBytes(of: server) }
         let metadata = SnapshotMetadata(
             cluster: server.creation.clusterID, index: index, term: server.appliedTerm,
@@ -178,14 +148,14 @@ extension Kernel {
         let order = SnapshotOrder(
             metadata: metadata, kind: kind, salt: random.next(), sessions: { sessions.encodedPieces() },
             pieces: frozen.next, live: frozen.liveIndexes)
-        start(.snapshot(order), of: server.uid, .snapshot(index))
+        logs.writeSnapshot(order, of: server)
     }
 
     /// The time of the last entry that was applied. If it is not in memory any more, the time of the last entry of the
     /// log, which is no earlier.
     private func timeApplied(of server: HostedServer) -> UInt64 {
         let index = server.applied
-        let replayed = server.storage.replay.first { $0.first <= index && index <= $0.last }
+        let replayed = server.segmentReads.replay.first { $0.first <= index && index <= $0.last }
         guard let entry = server.table.entry(at: index) ?? replayed?.slice(from: index, through: index) else {
             return server.logClock.newestEntry
         }
@@ -196,30 +166,17 @@ extension Kernel {
 
     /// Makes the newest checkpoint that the release cursor has passed a snapshot. Its file only gets another name.
     private func promoteCheckpoint(of server: HostedServer) -> Bool {
-        guard let checkpoint = server.storage.snapshots.newestCheckpoint(atOrBelow: server.storage.cursor),
-            checkpoint.index > server.storage.snapshots.newestIndex
+        guard let checkpoint = server.log.snapshots.newestCheckpoint(atOrBelow: server.releaseCursor),
+            checkpoint.index > server.log.snapshots.newestIndex
         else { return false }
-        promote(checkpoint, of: server)
+        logs.promote(checkpoint, of: server)
         return true
     }
 
-    private func promote(_ checkpoint: SnapshotFile, of server: HostedServer) {
-        server.storage.isWritingSnapshot = true
-        start(.promote(checkpoint), of: server.uid, .snapshot(checkpoint.index))
-    }
-
-    /// A snapshot or checkpoint is durable. The log is compacted only when the record of the snapshot is durable too.
-    func snapshotWritten(_ file: SnapshotFile, for server: HostedServer) {
-        server.storage.isWritingSnapshot = false
-        server.storage.snapshots.remove(server.storage.snapshots.checkpoints.filter { $0.index == file.index })
-        server.storage.snapshots.insert(file)
-        server.storage.snapshotRetry.reset()
-        server.counters.snapshotsWritten += 1
-        if file.kind == .snapshot {
-            forgetEarlierSizes(of: server)
-            server.storage.isSnapshotDamaged = false
-            server.storage.damagedSnapshots.removeAll { $0.index == file.index }
-            output.records.append(.snapshotFloor(server.uid, file.index, file.term))
-        }
+    /// Called when the record of a snapshot is durable in the write-ahead log.
+    func floorIsDurable(_ server: HostedServer, _ index: LogIndex) {
+        guard let file = logs.raiseFloor(of: server, to: index) else { return }
+        announce(file, of: server)
+        respond(.done, to: server.snapshotWaiters.take { $0.awaited <= index })
     }
 }

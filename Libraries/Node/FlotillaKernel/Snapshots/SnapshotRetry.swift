@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 
 /// Records why a server's last snapshot failed, and decides when the server tries again.
 ///

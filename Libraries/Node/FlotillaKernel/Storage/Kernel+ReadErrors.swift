@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -12,14 +13,14 @@ extension Kernel {
     /// then another has the entries by now. Damaged entries are fetched from other members.
     func couldNotRead(_ entry: SegmentedEntry, _ error: StorageError, for server: HostedServer) {
         switch error.code {
-        case .gone where server.storage.segments.lookUp(entry.index)?.number != entry.segment:
+        case .gone where server.log.segments.lookUp(entry.index)?.number != entry.segment:
             step(server, .entriesFetched)
         case .fileSystem:
             // If the disk refuses this for good, the entries come from other members.
-            _ = repair(server, error)
+            logs.repair(server, after: error)
             retryReadLater(error, for: server)
         case .corrupt, .gone:
-            guard let segment = entry.segment, repair(server, segment: segment) else {
+            guard let segment = entry.segment, logs.repair(server, segment: segment) else {
                 return haltUnreadable(error, for: server)
             }
             retryReadLater(error, for: server)
@@ -40,21 +41,20 @@ extension Kernel {
         }
         if let metadata {
             guard installUnread(file, metadata, for: server) else {
-                _ = repair(server, error)
+                logs.repair(server, after: error)
                 return
             }
         }
         // The server is never given up for this, however long it lasts: the disks of several members may fail at the
         // same time.
-        server.storage.unreadSince = server.storage.unreadSince ?? now
-        server.storage.unreadSnapshot = file
+        server.restore.markUnread(file, at: now)
         retryReadLater(told, for: server)
     }
 
     /// A leader hands over to a member that can read.
     private func retryReadLater(_ error: StorageError, for server: HostedServer) {
         let time = now + .seconds(1)
-        server.storage.readRetryAt = time
+        server.segmentReads.retryAt = time
         server.counters.failedReads += 1
         nextReadRetry = min(nextReadRetry ?? time, time)
         output.events.append(.readFailed(server.creation.id, reason: error.message))
@@ -66,14 +66,13 @@ extension Kernel {
         guard let time = nextReadRetry, time <= now else { return }
         nextReadRetry = nil
         for server in servers {
-            guard let time = server.storage.readRetryAt else { continue }
+            guard let time = server.segmentReads.retryAt else { continue }
             guard time <= now else {
                 nextReadRetry = min(nextReadRetry ?? time, time)
                 continue
             }
-            server.storage.readRetryAt = nil
-            if let file = server.storage.unreadSnapshot {
-                server.storage.unreadSnapshot = nil
+            server.segmentReads.retryAt = nil
+            if let file = server.restore.removeUnreadFile() {
                 restoreMachine(of: server, from: file, nil)
             }
             step(server, .entriesFetched)

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -10,13 +11,13 @@ extension Kernel {
 
     func receive(_ request: EntriesRequest, from peer: Peer) {
         guard peer.isUp, let node = peer.id else { return }
-        guard let server = servers[request.address.target], server.creation.clusterID == request.address.cluster
+        guard let server = servers[request.address]
         else { return send(.unknownServer(request.address.target, request.address.cluster), to: peer) }
         guard peer.repairReplies.begin(request, peer.pings, at: now) else { return }
         let indexes = request.indexes.prefix { $0 <= server.core.commitIndex }
         let inMemory = indexes.prefix { server.table.contains($0) }.compactMap { server.table.entry(at: $0) }
         guard inMemory.isEmpty else { return sendEntries(inMemory, answering: request, to: node) }
-        let wanted = indexes.map { (index: $0, segment: server.storage.segments.lookUp($0)) }
+        let wanted = indexes.map { (index: $0, segment: server.log.segments.lookUp($0)) }
         start(.lookUp(wanted, maxBytes: Self.replyBytes, atLeast: 1), of: server.uid, .sendEntries(request, node))
     }
 

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaFleet
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -11,16 +12,16 @@ extension Kernel {
 
     /// Reads the entries that are to be applied next.
     func readForReplay(of server: HostedServer, through last: LogIndex) {
-        guard !server.storage.isReplaying, server.storage.readRetryAt == nil else { return }
-        let slices = server.storage.segments.slices(
+        guard !server.segmentReads.isReplaying, server.segmentReads.retryAt == nil else { return }
+        let slices = server.log.segments.slices(
             from: server.applied.next, through: min(last, server.table.firstIndex.previous))
         guard let first = slices.first else {
             let message =
                 "its entries from \(server.applied.next) on are neither in memory, which begins at "
-                + "\(server.table.firstIndex), nor in segments, though they were through \(server.storage.flushed)"
+                + "\(server.table.firstIndex), nor in segments, though they were through \(server.log.flushed)"
             return halt(server, MachineFailure(index: server.applied.next, message: message), isLocal: true)
         }
-        server.storage.isReplaying = true
+        server.segmentReads.beginReplay()
         start(.read(slices, maxBytes: replayBytes), of: server.uid, .replay(first.firstEntry))
     }
 
@@ -29,10 +30,10 @@ extension Kernel {
     /// Releases entries that were read from segments and that nothing needs any more. Called once a second for each
     /// server to which something has happened. An idle server would keep them for good otherwise.
     func releaseReadEntries(of server: HostedServer) {
-        if let last = server.storage.replay.last?.last, last <= server.applied || server.failure != nil {
-            server.storage.replay = []
+        if let last = server.segmentReads.replay.last?.last, last <= server.applied || server.failure != nil {
+            server.segmentReads.releaseReplay()
         }
-        if !server.storage.fetched.isEmpty { releaseFetchedEntries(of: server) }
+        if !server.segmentReads.fetched.isEmpty { releaseFetchedEntries(of: server) }
     }
 
     // MARK: For queries
@@ -57,7 +58,7 @@ extension Kernel {
     private func lookUp(_ reads: [WaitingEntryRead], of server: HostedServer) {
         let wanted = reads.flatMap { read in
             read.pending.indexes.compactMap { index -> (index: LogIndex, segment: Segment?)? in
-                server.table.contains(index) ? nil : (index, server.storage.segments.lookUp(index))
+                server.table.contains(index) ? nil : (index, server.log.segments.lookUp(index))
             }
         }
         let places = wanted.map { SegmentedEntry(index: $0.index, segment: $0.segment?.number) }
@@ -122,31 +123,19 @@ extension Kernel {
     /// Whether an entry that was not found is missing: it is not in memory, and no other segment shows it by now.
     private func isNowhere(_ entry: SegmentedEntry, of server: HostedServer) -> Bool {
         !server.table.contains(entry.index)
-            && server.storage.segments.lookUp(entry.index)?.number == entry.segment
+            && server.log.segments.lookUp(entry.index)?.number == entry.segment
     }
 
     /// Refuses a query that needs an entry which is neither in memory nor in a segment.
     private func refuse(_ read: WaitingEntryRead, of server: HostedServer, missing index: LogIndex) {
         let entry = "entry \(index) of \(server.creation.id), which it needs,"
-        if server.storage.isInstalling {
+        if server.log.work.isInstalling {
             refuse(read, of: server, "\(entry) is being replaced by a snapshot from another member", .busy)
-        } else if index <= server.storage.floor?.index ?? .zero, fillGaps(of: server) {
+        } else if index <= server.log.floorIndex, logs.fillGaps(of: server) {
             refuse(read, of: server, "\(entry) is missing, and is being fetched from the other members", .busy)
         } else {
             refuse(read, of: server, "\(entry) is neither in memory nor on disk", .internalError)
         }
-    }
-
-    /// Whether entries that a snapshot needs were not found only because a compaction has moved them meanwhile. They are
-    /// read again then, from the segments as they are now.
-    func mustReadAgain(_ content: SnapshotPart.Content, from segments: SegmentSet, of server: HostedServer) -> Bool {
-        guard case .gone = content else { return false }
-        return segments.segments != server.storage.segments.segments
-    }
-
-    /// Begins to fetch the entries that a snapshot needs if one of them is missing.
-    func noteGap(in content: SnapshotPart.Content, at position: SnapshotPosition, of server: HostedServer) {
-        if case .gone = content, case .entries = position { _ = fillGaps(of: server) }
     }
 
     /// Responds to a client that reads an entry. An entry that was truncated during the read is read again.
@@ -161,16 +150,16 @@ extension Kernel {
     func couldNotLookUp(_ reads: [WaitingEntryRead], _ error: StorageError, of server: HostedServer) {
         if error.code == .fileSystem {
             server.counters.failedReads += 1
-            let isFetched = repair(server, error)
+            let isFetched = logs.repair(server, after: error)
             let reason =
                 "an entry that it needs can't be read now\(isFetched ? ", and is fetched from the other members" : "")"
             for read in reads { postpone(read, of: server, "\(reason): \(error)") }
             // A leader should be able to read its log.
             handOver(server, because: .cannotServe)
-        } else if error.code == .corrupt, repair(server, error) {
+        } else if error.code == .corrupt, logs.repair(server, after: error) {
             for read in reads {
                 // The job has also read for queries that do not need the damaged entry.
-                let isLost = read.pending.indexes.contains { server.storage.lostEntries?.contains($0) == true }
+                let isLost = read.pending.indexes.contains(where: server.log.repairBacklog.isLost)
                 let outlook =
                     isLost ? "no other member had it; write its value again" : "is being fetched from the other members"
                 postpone(read, of: server, "an entry that it needs is corrupted, and \(outlook): \(error)")

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -10,7 +11,7 @@ extension Kernel {
         jobNumber += 1
         jobs[jobNumber] = (uid, pending)
         if pending.isForClient, let server = servers[uid] { answerRoom.chargeRead(jobNumber, to: server.flow) }
-        let limits = servers[uid]?.storagePolicy.segmentLimits
+        let limits = servers[uid]?.log.policy.segmentLimits
         output.jobs.append(StorageJob(number: jobNumber, server: uid, work: work, limits: limits))
     }
 
@@ -43,162 +44,81 @@ extension Kernel {
         if case .roster = pending { rosterSaved(outcome.result) }
         if case .directoryMark(let level) = pending { directoryMarked(level, outcome.result) }
         if case .failure(let error) = outcome.result { noteFullDisk(error, for: outcome.server) }
-        guard let server = hosted(outcome.server) else {
-            if case .flush(let order, _) = pending { lastFlushEnded(order, of: outcome.server, outcome.result) }
-            return
-        }
+        if case .log(let job) = pending { return logs.jobEnded(job, of: outcome.server, outcome.result) }
+        guard let server = hosted(outcome.server) else { return }
         do throws(StorageError) {
-            try take(try outcome.result.get(), pending, outcome.number, for: server)
+            try jobSucceeded(pending, try outcome.result.get(), for: server)
         } catch {
-            failed(pending, outcome.number, error, for: server)
+            jobFailed(pending, error, for: server)
         }
-        startWaitingJobs(of: server)
+        logs.startWaitingJobs(of: server)
         markDirty(server)
     }
 
-    /// Starts what had to wait for another job or for a transfer, the most urgent first. Each step does nothing if it is
-    /// not due or still has to wait.
-    func startWaitingJobs(of server: HostedServer) {
-        guard !server.isDeleted else { return }
-        removeObsoleteSnapshots(of: server)
-        installIfWhole(server)
-        resumeRepair(server)
-        releaseLogFiles()
-        // A flush that has found the disk full would be repeated without a pause. `retryWrites` starts these later.
-        if retryWritesAt == nil {
-            startWaitingFlush(of: server)
-            emptyOldestFile(after: server)
-            releaseLogFiles()
-        }
-        compactIfDue(server)
-    }
-
-    private func take(
-        _ value: StorageOutcome.Value, _ pending: PendingJob, _ number: UInt64, for server: HostedServer
+    private func jobSucceeded(
+        _ pending: PendingJob, _ value: StorageOutcome.Value, for server: HostedServer
     ) throws(StorageError) {
         switch (pending, value) {
-        case (.flush(_, let through), .flushed(let segments, let unread)):
-            if let unread {
-                server.counters.failedReads += 1
-                output.events.append(.readFailed(server.creation.id, reason: unread.message))
-                _ = repair(server, unread)
-            }
-            flushed(segments, through: through, for: server)
         case (.fetch, .read(let regions)): fetched(regions, for: server)
         case (.replay, .read(let regions)):
-            server.storage.isReplaying = false
-            server.storage.replay = regions
+            server.segmentReads.endReplay(regions)
             server.counters.entriesFetched += UInt64(regions.reduce(0) { $0 + $1.count })
         case (.lookUp(let reads, let wanted), .lookedUp(let entries)):
             lookedUp(entries, of: wanted, for: reads, of: server)
-        case (.snapshot, .snapshot(let file)): snapshotWritten(file, for: server)
         case (.sumUp(let digest), .summedUp(let checksum, let bytes)):
             shareStateChecksum(digest, checksum, bytes: bytes, of: server)
         case (.restore(let restorer, let file, let metadata, let claim), .restored(let version)):
             claim?.release()
-            guard server.storage.restoring == file else { break }
+            guard server.restore.file == file else { break }
             try restored(restorer, of: version, from: file, metadata, for: server)
-        case (.compact, .compacted(let outcome)): compacted(outcome, for: server)
-        case (.repair, .examined(let missing)): examined(missing, for: server)
-        case (.repair, .repaired(let segment)): repaired(segment, for: server)
-        case (.repair, .filled(let segments)): filled(segments, for: server)
         case (.sendEntries(let request, let node), .lookedUp(let entries)):
             sendEntries(entries, answering: request, to: node)
-        case (.removeSegments, .done): segmentJobEnded(of: server)
-        case (.readChunk(let request, let node, let segments), .part(let content)):
-            chunkRead(content, from: segments, of: server, answering: request, to: node)
         case (.archiveChunk(let name, let source, let ticket), .part(let content)):
             chunkRead(content, of: name, from: source, of: server, to: ticket)
         case (.archiveLog(let index, let ticket), .read(let regions)):
             answer(regions, from: index, of: server, to: ticket)
-        case (.writeChunk(let name), .progress(let next)):
-            guard server.storage.incoming?.has(job: number, of: name) == true else { break }
-            chunkWritten(of: name, next: next, for: server)
-        case (.commit(let name), .committed(let file, let metadata, let segments)):
-            committed(name, file, metadata, segments, for: server)
         default: break
         }
     }
 
-    /// A job has failed.
-    ///
-    /// Without disk space it is retried later. If the disk fails otherwise, the node ends, as it does for the
-    /// write-ahead log. A file that can't be read concerns only its server.
-    private func failed(
-        _ pending: PendingJob, _ number: UInt64, _ error: StorageError, for server: HostedServer
-    ) {
-        let isOutOfSpace = error.cause?.isOutOfSpace ?? false
+    /// An unreadable file affects only its server.
+    private func jobFailed(_ pending: PendingJob, _ error: StorageError, for server: HostedServer) {
         switch pending {
-        case .flush:
-            segmentJobEnded(of: server)
-            if isOutOfSpace {
-                retryWritesAt = now + .seconds(1)
-                makeRoomForOffers(of: server)
-            } else {
-                endNode(because: error)
-            }
-        case .snapshot(let index):
-            server.storage.isWritingSnapshot = false
-            if error.code == .machine {
-                snapshotFailed(.machine(reason: String(error.message.prefix(1_000))), at: index, for: server)
-            } else if isOutOfSpace {
-                snapshotFailed(.diskFull, at: index, for: server)
-            } else {
-                endNode(because: error)
-            }
-        case .compact: compacted(CompactionOutcome(failure: error), for: server)
-        case .repair: couldNotRepair(error, for: server)
         case .sendEntries(let request, let node): sendEntries([], answering: request, to: node)
-        case .removeSegments(let numbers):
-            couldNotRemove(UnneededFiles(segments: numbers), error, of: server)
-            segmentJobEnded(of: server)
-        case .removeFiles(let files): couldNotRemove(files, error, of: server)
         case .fetch(let entry):
-            server.storage.isFetching = false
+            server.segmentReads.endFetch(nil, in: server.core.logEpoch)
             couldNotRead(entry, error, for: server)
         case .replay(let entry):
-            server.storage.isReplaying = false
+            server.segmentReads.endReplay(nil)
             couldNotRead(entry, error, for: server)
         case .lookUp(let reads, _): couldNotLookUp(reads, error, of: server)
         case .restore(_, let file, let metadata, let claim):
-            guard server.storage.restoring == file else { break }
-            server.storage.restoring = nil
+            guard server.restore.file == file else { break }
+            server.restore.fail()
             checkFitnessToLead(of: server)
             if let bytes = claim?.lackingBytes { haltForMemory(server, needing: bytes) }
             couldNotRestore(file, metadata, error, for: server)
-        case .verify: _ = repair(server, error)
-        case .readChunk(let request, let node, _):
-            _ = repair(server, error)
-            send(.gone, answering: request, to: node)
         case .archiveChunk(_, _, let ticket), .archiveLog(_, let ticket):
-            _ = repair(server, error)
+            logs.repair(server, after: error)
             let reason = "it can't be read on \(identity.name): \(error.message)"
             respond(.error(FlotillaError(error.code == .gone ? .busy : .internalError, reason)), to: ticket)
-        case .writeChunk(let name), .commit(let name):
-            if case .commit = pending {
-                server.storage.isWritingSegments = false
-                server.storage.isWritingSnapshot = false
-            }
-            if server.storage.incoming?.has(job: number, of: name) == true {
-                if isOutOfSpace { postponeSnapshots(for: server) }
-                let reason = "snapshot \(name) of \(server.creation.id) can't be installed: \(error.message)"
-                endTransfer(of: server, FlotillaError(isOutOfSpace ? .busy : .internalError, reason))
-            }
-            // Files that no server needs may take the room.
-            if isOutOfSpace { retryCompactions(at: now + .seconds(1)) }
-            if error.code == .fileSystem, !isOutOfSpace { endNode(because: error) }
         // The next snapshot finds out that the machine can't be written.
         case .sumUp: server.comparison.isSumming = false
-        case .removal, .approvals, .roster, .directoryMark: break
+        case .log, .removal, .approvals, .roster, .directoryMark: break
         case .chore:
-            if error.code == .fileSystem, !isOutOfSpace { endNode(because: error) }
+            if error.code == .fileSystem, error.cause?.isOutOfSpace != true { endNode(because: error) }
         }
     }
 
-    /// The job that changed the segments of a server has ended, and needs its snapshot no more.
-    func segmentJobEnded(of server: HostedServer) {
-        server.storage.isWritingSegments = false
-        server.storage.compactingBy = nil
+    /// Retries failed compactions, and the snapshots and other writes that found the disk full.
+    func retryWrites() {
+        if let time = logs.nextWriteRetry, time <= now {
+            for server in servers where server.snapshotRetry.waitsForDiskSpace {
+                server.snapshotRetry.endPause()
+                markDirty(server)
+            }
+        }
+        logs.retryFailedJobs(of: servers)
     }
 
     /// If a job has found no room, the data of deleted servers is removed. The log of the process says so once a minute.

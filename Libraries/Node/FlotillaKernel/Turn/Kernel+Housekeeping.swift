@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -49,14 +50,14 @@ extension Kernel {
         if !leftBehindHere.isEmpty { quarantineLeftBehind() }
         reportStarvedServers()
         replaceLostMembers()
-        checkSnapshotTransfers()
+        for server in trackedServers where !server.isDeleted { logs.checkTransfers(of: server) }
         checkArchiveReads()
         retryWrites()
         retryReads()
         checkLeadersThatCannotServe()
         checkComparisons()
         checkDivergences()
-        checkRepairs()
+        logs.checkRepairs()
         flushLargestServers()
         untrackServers()
         tidyDiscards()
@@ -66,9 +67,8 @@ extension Kernel {
             recordApplied()
             // Servers that could not leave the oldest log file, because of another job on their files, may do so by
             // now.
-            emptyOldestFile()
-            releaseLogFiles()
-            checkLogHolds()
+            logs.enforceLogFileLimit()
+            logs.checkLogHolds()
             checkStateMemory()
             sendDeletions()
             forgetDeletions()
@@ -105,7 +105,8 @@ extension Kernel {
             if isBusy { noteMemory(of: server) } else { server.releaseSpareMemory() }
             if isBusy { measureStateAndSnapshot(of: server) }
             releaseReadEntries(of: server)
-            checkDiskUse(of: server)
+            // The reserve holds one large snapshot or compaction.
+            logs.checkDiskUse(of: server) { !isLargeOnDisk(server) || !isRewritingLargeState }
             retrySnapshotIfDue(of: server)
             if !server.isDirty, !isBusy, !server.needsVisits { sweep.markIdle(slot) }
         }

@@ -26,8 +26,8 @@ extension Kernel {
 
     private func hasOtherWork(_ server: HostedServer) -> Bool {
         server.hasWaitingRequests || server.hasTimeouts || server.monitors.hasWork || server.isInTransition
-            || server.cannotServe || server.machine.hasAux || !server.storage.replay.isEmpty
-            || !server.storage.fetched.isEmpty || isSnapshotWanted(of: server) || hasEntriesToRelease(server)
+            || server.cannotServe || server.machine.hasAux || !server.segmentReads.replay.isEmpty
+            || !server.segmentReads.fetched.isEmpty || isSnapshotWanted(of: server) || server.hasEntriesToRelease
     }
 }
 

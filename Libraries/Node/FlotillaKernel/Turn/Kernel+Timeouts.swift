@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -63,7 +64,7 @@ extension HostedServer {
         !transferWaiters.isEmpty || !locateWaiters.isEmpty || !applyWaiters.isEmpty || !logWaiters.isEmpty
             || !snapshotWaiters.isEmpty || !changeWaiters.isEmpty || !waitingChanges.isEmpty || reads.count > 0
             || !lowPriority.isEmpty
-            || storage.isTransferring || core.role == .leader && cannotServe || !comparison.open.isEmpty
+            || log.isTransferring || core.role == .leader && cannotServe || !comparison.open.isEmpty
             || divergence?.haltsBy != nil || nextReplacementRequest != nil || hasOpenMove && core.role == .leader
             || core.isAtGate || heldBack != nil
     }
@@ -71,7 +72,7 @@ extension HostedServer {
     /// Whether the server must be visited once a second though nothing happens to it.
     var needsVisits: Bool {
         core.role == .leader || !hasMachine || machine.hasAux || !sessions.links.isEmpty || !sessions.waiters.isEmpty
-            || !postponedReads.isEmpty || storage.round != nil || storage.snapshotRetry.fault != nil
+            || !postponedReads.isEmpty || log.reclaiming.isInRound || snapshotRetry.fault != nil
     }
 
     /// Whether the server has applied more than the log of the node says.

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -59,7 +60,7 @@ extension Kernel {
     public func walCompleted(_ notices: [DurableNotice], status: WALStatus) {
         let hasReachedLimit = status.limitReached && !walStatus.limitReached
         walStatus = status
-        if hasReachedLimit { logLimitReached() }
+        if hasReachedLimit { logs.enforceLogFileLimit() }
         // Old files of deleted servers go at once where there is no room.
         if status.diskFull { discarded.tidy(by: now + .seconds(1)) }
         disk.completed(status, at: now, limit: configuration.diskStallLimit)
@@ -84,7 +85,7 @@ extension Kernel {
                     continue
                 }
                 step(server, .hardStateDurable(state))
-                installIfWhole(server)
+                logs.commitIncomingSnapshot(of: server)
             case .serverCreated(let uid): serverIsDurable(uid)
             case .serverDeleted(let uid):
                 guard deletions.isServerRecord(uid) else { break }
@@ -92,7 +93,7 @@ extension Kernel {
                 start(.removeServer(keeping: discarded.takeOrder(for: uid)), of: uid, .removal)
             case .snapshotFloor(let uid, let index):
                 if let server = hosted(uid) { floorIsDurable(server, index) }
-            case .fileClosed(let contents): logFilesClosed([contents])
+            case .fileClosed(let contents): logs.logFilesClosed([contents])
             case .peer: break
             }
         }

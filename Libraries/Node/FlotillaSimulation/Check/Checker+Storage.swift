@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -9,7 +10,7 @@ extension Checker {
     func linesNotInMemory(of server: HostedServer, on host: Int, from first: LogIndex) -> [LogLine] {
         guard first < server.table.firstIndex else { return [] }
         return lines(
-            server.storage.segments, on: host, from: first, to: server.table.firstIndex,
+            server.log.segments, on: host, from: first, to: server.table.firstIndex,
             base: server.core.logTerms.baseIndex)
     }
 
@@ -43,7 +44,7 @@ extension Checker {
     /// Returns an entry that is unreadable in a server's segments, as other logs have it. A leader can commit such an
     /// entry before it finds the damage.
     func damagedLine(of server: HostedServer, at index: LogIndex, _ truth: ClusterTruth) -> LogLine? {
-        guard index > server.core.logTerms.baseIndex, server.storage.segments.lookUp(index) != nil,
+        guard index > server.core.logTerms.baseIndex, server.log.segments.lookUp(index) != nil,
             let term = server.core.logTerms.term(at: index)
         else { return nil }
         return truth.entry(at: index, of: term)
@@ -71,6 +72,6 @@ extension Checker {
     func isCovered(_ index: LogIndex, of uid: ServerUID, on host: Int) -> Bool {
         let servers = world.computers[host].serving?.kernel?.hostedServers ?? []
         guard let server = servers.first(where: { $0.uid == uid }) else { return false }
-        return index <= server.storage.snapshots.newestSnapshot?.index ?? .zero
+        return index <= server.log.snapshots.newestSnapshot?.index ?? .zero
     }
 }

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -84,7 +85,7 @@ final class RequestFuzzer: ClientConnectionOwner {
     }
 
     private func drawSnapshot(of server: HostedServer) -> SnapshotName? {
-        guard let floor = server.storage.floor, random.chance(perMille: 800) else { return nil }
+        guard let floor = server.log.floor, random.chance(perMille: 800) else { return nil }
         return SnapshotName(index: floor.index, term: floor.term)
     }
 

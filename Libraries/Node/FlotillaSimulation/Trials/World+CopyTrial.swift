@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -55,7 +56,7 @@ extension World {
                 to: .takeSnapshot(server.uid, timeoutMilliseconds: 5_000), of: host, by: trialClient)
             guard reached("take a snapshot: \(said(taken))", taken == .done) else { return nil }
             // Something may have been applied since.
-            guard let floor = server.storage.floor, floor.index == server.applied else { continue }
+            guard let floor = server.log.floor, floor.index == server.applied else { continue }
             let answers = answers(of: server, on: host, in: cluster)
             let name = SnapshotName(index: floor.index, term: floor.term)
             if let copy = read(name, of: server.uid, on: host, trialClient) { return (copy, answers) }

@@ -1,4 +1,5 @@
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -18,8 +19,8 @@ extension World {
             guard let server = servers(of: request.cluster).first(where: { $0.host == hurt })?.server else { continue }
             let computer = computers[hurt]
             let directory = SegmentFormat.directory(of: server.uid, in: "/data/servers")
-            let floor = server.storage.floor?.index ?? .zero
-            let old = server.storage.segments.segments.filter { $0.last <= floor }
+            let floor = server.log.floorIndex
+            let old = server.log.segments.segments.filter { $0.last <= floor }
                 .map { "\(directory)/\(SegmentFormat.fileName($0.number))" }.filter { computer.disk.exists($0) }
             computer.kill("killed")
             // The member may need data that the others no longer keep. It is then replaced.

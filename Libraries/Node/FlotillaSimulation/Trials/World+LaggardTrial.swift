@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -79,8 +80,8 @@ extension World {
             let last = leader(of: cluster)?.server.core.commitIndex
         else { return }
         // Nodes need seconds to connect again. Some leaders still have all entries, and send no snapshot.
-        _ = advance(for: 10_000_000_000, every: 0) { server.storage.isInstalling || server.core.commitIndex >= last }
-        guard server.storage.isInstalling else { return }
+        _ = advance(for: 10_000_000_000, every: 0) { server.log.work.isInstalling || server.core.commitIndex >= last }
+        guard server.log.work.isInstalling else { return }
         // The next operation reads the snapshot.
         delayOne(of: computers[host].disk, by: 5_000_000_000)
         let asked = (0..<TrialClient.keys).map { trialClient.value(ofKey: $0, in: server.uid, on: host) }
@@ -107,7 +108,7 @@ extension World {
                 self.servers(of: cluster).contains { host, server in
                     // A member without a machine installs nothing. It only receives the snapshot.
                     host == computer.number
-                        && (server.failure == nil ? server.storage.isInstalling : server.storage.incoming != nil)
+                        && (server.failure == nil ? server.log.work.isInstalling : server.log.incoming != nil)
                 }
             }
         }

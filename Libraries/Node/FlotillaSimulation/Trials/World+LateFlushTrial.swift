@@ -1,4 +1,5 @@
 import FlotillaKernel
+import FlotillaLog
 import FlotillaWire
 
 /// A member whose disk takes seconds to write segments.
@@ -33,9 +34,9 @@ extension World {
             isLevel = advance(for: Self.healLimit) { self.areLevel(request.cluster) }
         }
         guard reached("be level: \(state(of: request.cluster))", isLevel) else { return false }
-        if server.storage.isWritingSegments { report.count("entries overwritten while they were flushed") }
+        if server.log.work.isWritingSegments { report.count("entries overwritten while they were flushed") }
         disk.troubles = FileTroubles()
-        let isWritten = advance(for: Self.healLimit) { !server.storage.isWritingSegments }
+        let isWritten = advance(for: Self.healLimit) { !server.log.work.isWritingSegments }
         return reached("write segments: \(state(of: request.cluster))", isWritten)
             && areWhole(request.cluster, trialClient)
     }

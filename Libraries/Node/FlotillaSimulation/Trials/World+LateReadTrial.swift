@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -48,7 +49,7 @@ extension World {
     /// Whether `host` leads, and is reading entries from its disk to send them.
     private func isReading(_ cluster: ClusterID, on host: Int) -> Bool {
         guard let leader = leader(of: cluster), leader.host == host else { return false }
-        return leader.server.storage.isFetching
+        return leader.server.segmentReads.isFetching
     }
 
     /// Delays the next operation of a disk, but no later one.
@@ -69,7 +70,7 @@ extension World {
             _ = trialClient.write(to: server, on: host)
         }
         return advance(for: 3_000_000_000) {
-            server.core.lastIndex > server.core.commitIndex && server.storage.flushed > server.core.commitIndex
+            server.core.lastIndex > server.core.commitIndex && server.log.flushed > server.core.commitIndex
         }
     }
 }

@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -16,7 +17,7 @@ extension World {
             write(random.number(1...8), to: cluster, from: trialClient)
         else { return false }
         takeSnapshots(of: cluster, trialClient)
-        guard member()?.storage.floor != nil else { return true }
+        guard member()?.log.floor != nil else { return true }
         turnOff(host, &random)
         machinesOfNodes[host] = ledger.machines(of: host, highest: newestVersion, outgrowing: SilentCounter.name)
         defer { machinesOfNodes[host] = nil }

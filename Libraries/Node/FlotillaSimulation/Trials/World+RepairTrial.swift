@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
@@ -70,7 +71,7 @@ extension World {
         join(two, with: [three])
         guard takes, areWhole(request.cluster, trialClient) else { return false }
         guard let server = servers(of: request.cluster).first(where: { $0.host == one })?.server,
-            let floor = server.storage.floor?.index, let segment = server.storage.segments.lookUp(floor.next),
+            let floor = server.log.floor?.index, let segment = server.log.segments.lookUp(floor.next),
             segment.first < floor
         else { return true }
         report.count("damaged segments that a snapshot covers in part")

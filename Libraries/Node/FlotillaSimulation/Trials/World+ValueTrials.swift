@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import NIOCore
@@ -85,8 +86,8 @@ extension World {
         var value = StoredValue(writer: 0, places: [])
         for (host, server) in servers(of: cluster) {
             let (disk, index) = (computers[host].disk, server.core.lastIndex)
-            guard server.storage.floor?.index == index, let segment = server.storage.segments.lookUp(index),
-                let entry = StoredEntries(disk: disk).entry(of: server.storage.segments, at: index),
+            guard server.log.floor?.index == index, let segment = server.log.segments.lookUp(index),
+                let entry = StoredEntries(disk: disk).entry(of: server.log.segments, at: index),
                 let writer = TrialClient.writer(ofEntry: entry)
             else { return nil }
             let directory = SegmentFormat.directory(of: server.uid, in: "/data/servers")

@@ -1,0 +1,116 @@
+import DequeModule
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// Writes entries from memory to segments.
+///
+/// A server with many entries in a WAL file is flushed as soon as that file is full, unless its next snapshot is near.
+/// In that case the server waits for the snapshot, and then writes only the entries that the snapshot needs.
+extension LogStore {
+    // MARK: When to flush
+
+    /// Flushes a server's entries in a WAL file if they are enough for a segment and no snapshot is near.
+    func flushIfLarge(_ share: WALFileContents.Share, of server: Server) {
+        guard server.log.table.byteCount >= settings.flushBytes, !isSnapshotNear(server, writing: share.bytes) else {
+            return
+        }
+        flush(server, through: share.last)
+    }
+
+    /// Starts a flush that had to wait for another job.
+    func startWaitingFlush(of server: Server) {
+        let log = server.log
+        let awaited = log.outgoing.membersWithoutOffer.compactMap { log.outgoing[$0]?.file ?? log.floor }
+        if let last = awaited.map(\.index).max() { flush(server, through: last) }
+        if let share = closedFiles.shares(of: log.uid).last?.share { flushIfLarge(share, of: server) }
+    }
+
+    /// Whether a server takes its next snapshot before too many WAL files wait for the server.
+    ///
+    /// - Parameter bytes: how much the server is expected to write to each WAL file.
+    func isSnapshotNear(_ server: Server, writing bytes: Int) -> Bool {
+        guard let distance = host.machineStatus(of: server).bytesToSnapshot, !host.disk.isWALAtLimit else {
+            return false
+        }
+        // Older files that only other servers need are emptied without a flush of this server.
+        let waiting = closedFiles.files.drop { file in
+            file.share(of: server.log.uid).map { isReleasable($0, in: file.sequence) } ?? true
+        }
+        let filesToCome = max(0, settings.logFilesBehind - waiting.count)
+        let (expected, overflows) = bytes.multipliedReportingOverflow(by: filesToCome)
+        return overflows || distance <= expected
+    }
+
+    /// Flushes the entries that a new snapshot needs, so that the other entries can leave memory. A few entries are
+    /// flushed only if the server is reclaiming disk space.
+    func flushLiveEntries(of server: Server) {
+        let log = server.log
+        guard let floor = log.floor, floor.liveCount > 0 else { return }
+        let isWaitedFor = closedFiles.shares(of: log.uid).contains { !isReleasable($0.share, in: $0.file) }
+        let enough = isWaitedFor ? settings.flushBytes : log.policy.snapshotBytes / 4
+        guard log.table.byteCount >= enough || log.flushed < log.reclaiming.tailLimit else { return }
+        flush(server, through: host.position(of: server).base)
+    }
+
+    // MARK: The flush
+
+    /// Starts to write a server's durable entries through an index to segments. Does nothing while another job changes
+    /// the segments, or while a snapshot is being received.
+    package func flush(_ server: Server, through index: LogIndex) {
+        let (log, position) = (server.log, host.position(of: server))
+        guard log.acceptsNewSegments, !position.isDeleted else { return }
+        let first = max(log.flushed.next, log.table.firstIndex)
+        // The entry that deletes a cluster stays in the WAL, where recovery looks for it.
+        let last = min(index, position.durable, log.table.lastIndex, position.clusterEnd?.previous ?? index)
+        guard first <= last, log.table.contains(first) else { return }
+        var order = FlushOrder([], number: log.reserveSegmentNumbers(), salt: host.nextRandom())
+        var next = first
+        if first <= position.base, let snapshot = snapshotForThinning(log) {
+            let end = min(last, position.base)
+            order.thinned = log.table.regions(from: first, through: end)
+            order.snapshot = snapshot
+            next = end.next
+        }
+        if next <= last { order.regions = log.table.regions(from: next, through: last) }
+        order.isSeldomRead = isSeldomRead(order.regions, of: server)
+        log.work.begin(.flush, reading: order.snapshot)
+        start(.flush(order), of: server, .flush(order, through: last))
+    }
+
+    /// Whether entries should bypass the page cache: either the state machine needs few of them, or they are so large
+    /// that a disk read costs little more than a cached read.
+    private func isSeldomRead(_ regions: [MemoryTable.Region], of server: Server) -> Bool {
+        let (count, bytes) = regions.reduce((0, 0)) { ($0.0 + $1.count, $0.1 + $1.bytes.readableBytes) }
+        return host.liveData(of: server).bytes < bytes / 8 || bytes / max(count, 1) >= 256 << 10
+    }
+
+    /// Returns the snapshot that determines which compacted entries are needed, or `nil` if an older snapshot or a
+    /// transfer may need more entries.
+    private func snapshotForThinning(_ log: ServerLog) -> SnapshotFile? {
+        guard let floor = log.floor, !log.isTransferring, log.snapshots.snapshots.first == floor else { return nil }
+        return floor
+    }
+
+    /// - Parameter snapshotError: why the flush could not read the snapshot, and therefore wrote all entries.
+    func flushSucceeded(_ segments: [Segment], through last: LogIndex, snapshotError: StorageError?, for server: Server)
+    {
+        if let snapshotError {
+            host.report(.readFailed(reason: snapshotError.message), of: server)
+            repair(server, after: snapshotError)
+        }
+        server.log.addFlushed(segments, through: last)
+        server.log.work.end(.flush)
+        host.releaseMemory(of: server)
+        host.report(.flushed(segments: segments.count), of: server)
+        offerFlushedSnapshots(of: server)
+    }
+
+    func flushFailed(_ error: StorageError, for server: Server) {
+        server.log.work.end(.flush)
+        guard error.isOutOfSpace else { return host.endNode(because: error) }
+        retries.writeFailed(at: now)
+        freeDiskSpaceForOffers(of: server.log)
+    }
+}

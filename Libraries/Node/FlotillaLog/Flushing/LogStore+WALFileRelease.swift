@@ -1,0 +1,163 @@
+import DequeModule
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// Releases full WAL files, oldest first. A file can be released once no server needs its entries in that file.
+///
+/// Most entries move to segments. However, a segment for a few entries costs as much as a segment for thousands, so
+/// servers with few entries are not flushed. Their entries are *carried* instead, that is, appended to the WAL again.
+extension LogStore {
+    /// Called when the WAL has filled files, or recovery has found full files.
+    package func logFilesClosed(_ files: [WALFileContents]) {
+        let files = files.map(withoutTruncatedEntries)
+        for file in files { closedFiles.append(file) }
+        for share in files.lazy.flatMap(\.shares) {
+            if let server = host.server(share.server) { flushIfLarge(share, of: server) }
+        }
+        if let newest = files.last {
+            flushInTurns(newest)
+            carrySmallShares(of: newest)
+        }
+        enforceLogFileLimit()
+    }
+
+    /// Empties and releases the oldest file if too many files wait, or if the WAL has reached its size limit.
+    package func enforceLogFileLimit() {
+        emptyOldestFile()
+        releaseLogFiles()
+    }
+
+    /// Releases the oldest files that no server needs.
+    package func releaseLogFiles() {
+        guard let oldest = closedFiles.removeReleasable(isReleasable) else { return }
+        host.append(.filesReleased(oldest: oldest))
+    }
+
+    /// Whether a server no longer needs its entries in a file.
+    func isReleasable(_ share: WALFileContents.Share, in sequence: UInt64) -> Bool {
+        guard let server = host.server(share.server) else {
+            return host.quarantinedServer(share.server)?.mayComeBack != true
+        }
+        return server.log.carriedThrough >= sequence
+            || server.log.covered >= min(share.last, host.position(of: server).last)
+    }
+
+    /// Removes truncated entries from the shares of a file that `ClosedLogFiles.truncate` has not seen: either recovery
+    /// read the file, or the WAL was closing the file during the truncation.
+    private func withoutTruncatedEntries(_ file: WALFileContents) -> WALFileContents {
+        var file = file
+        for (place, share) in file.shares.enumerated() {
+            guard let server = host.server(share.server) else { continue }
+            file.shares[place].last = min(share.last, host.position(of: server).last)
+        }
+        return file
+    }
+
+    // MARK: Many servers
+
+    /// How many files may wait in addition to `logFilesBehind`. Creating the file is most of the cost of a small
+    /// segment, so each of many servers is flushed less often.
+    private var extraLogFiles: Int {
+        min(settings.extraLogFiles, closedFiles.writers / settings.serversPerExtraLogFile)
+    }
+
+    /// Flushes some of many servers for each full file, so that every server is flushed before the file must be
+    /// released. Flushing all servers together would need twice the memory, and would load the disk in bursts. A
+    /// recently flushed server is skipped.
+    private func flushInTurns(_ file: WALFileContents) {
+        guard extraLogFiles > 0, retries.writes == nil else { return }
+        let period = settings.logFilesBehind + extraLogFiles
+        for share in file.shares {
+            guard let server = host.server(share.server),
+                host.position(of: server).slot % period == Int(file.sequence % UInt64(period)),
+                server.log.table.byteCount > max(settings.carryBytes, share.bytes * period / 3),
+                !isSnapshotNear(server, writing: share.bytes)
+            else { continue }
+            flush(server, through: share.last)
+        }
+    }
+
+    // MARK: The oldest file
+
+    private var mustEmptyOldestFile: Bool {
+        closedFiles.count > settings.logFilesBehind + extraLogFiles || host.disk.isWALAtLimit
+    }
+
+    private func emptyOldestFile() {
+        guard mustEmptyOldestFile, let oldest = closedFiles.files.first else { return }
+        closedFiles.beginEmptyingOldest()
+        var budget = settings.carriedBytesPerFile
+        for share in oldest.shares { moveEntries(of: share, outOf: oldest.sequence, budget: &budget) }
+    }
+
+    /// Continues after a job of a server that may still have entries in the oldest file. The other servers are checked
+    /// only if another file has become the oldest, because there may be thousands of servers and as many flushes.
+    func continueEmptyingOldestFile(with server: Server) {
+        guard mustEmptyOldestFile, let oldest = closedFiles.files.first else { return }
+        guard closedFiles.isEmptyingOldest else { return emptyOldestFile() }
+        guard let share = oldest.share(of: server.log.uid) else { return }
+        var budget = settings.carriedBytesPerFile
+        moveEntries(of: share, outOf: oldest.sequence, budget: &budget)
+    }
+
+    /// Carries a server's entries if they are few or cannot be flushed, and flushes them otherwise.
+    private func moveEntries(of share: WALFileContents.Share, outOf sequence: UInt64, budget: inout Int) {
+        guard !isReleasable(share, in: sequence), let server = host.server(share.server),
+            let newest = closedFiles.files.last?.sequence
+        else { return }
+        let bytes = server.log.table.byteCount
+        let isAtClusterEnd = host.position(of: server).clusterEnd.map { server.log.flushed.next >= $0 } ?? false
+        if hasFewEntries(server.log) && bytes <= budget || isAtClusterEnd, canCarryEntries(of: server) {
+            budget -= bytes
+            carryEntries(of: server, outOfFilesThrough: newest)
+        } else {
+            flush(server, through: closedFiles.shares(of: share.server).map(\.share.last).max() ?? share.last)
+        }
+    }
+
+    // MARK: Carrying entries
+
+    /// Carries the entries of the smallest servers immediately, if that adds at most 1% to a file. Otherwise a quiet
+    /// cluster, such as the catalogue, would keep the maximum number of files on disk.
+    private func carrySmallShares(of file: WALFileContents) {
+        let small = file.shares.filter { $0.bytes <= settings.carryBytes && !isReleasable($0, in: file.sequence) }
+            .compactMap { host.server($0.server) }.filter { hasFewEntries($0.log) && canCarryEntries(of: $0) }
+        let budget = min(file.shares.reduce(0) { $0 + $1.bytes } / 100, settings.carriedBytesPerFile)
+        guard small.reduce(0, { $0 + $1.log.table.byteCount }) <= budget else { return }
+        for server in small { carryEntries(of: server, outOfFilesThrough: file.sequence) }
+    }
+
+    /// Whether carrying is better than flushing.
+    private func hasFewEntries(_ log: ServerLog) -> Bool {
+        log.table.byteCount <= settings.carryBytes && !log.hasUnwrittenTruncation
+    }
+
+    /// Whether all entries that are in neither a segment nor a snapshot are in memory.
+    private func canCarryEntries(of server: Server) -> Bool {
+        server.log.table.firstIndex <= max(server.log.flushed, host.position(of: server).base).next
+    }
+
+    private func carryEntries(of server: Server, outOfFilesThrough sequence: UInt64) {
+        host.sealBatch(of: server)
+        let (log, position) = (server.log, host.position(of: server))
+        log.markCarried(through: sequence)
+        let first = max(log.flushed.next, log.table.firstIndex)
+        for region in log.table.regions(from: first, through: log.table.lastIndex) {
+            guard let term = position.terms.term(at: region.last) ?? term(at: region.last, in: log.table) else {
+                continue
+            }
+            let record = EntriesRecord(
+                uid: log.uid, epoch: position.epoch, first: region.first, count: region.count, lastTerm: term,
+                bytes: region.bytes)
+            host.append(.entries(record))
+        }
+    }
+
+    private func term(at index: LogIndex, in table: MemoryTable) -> Term? {
+        table.entry(at: index)?.withUnsafeReadableBytes { bytes in
+            bytes.baseAddress.flatMap { EntryHeader.loadTrusted(from: $0) }?.term
+        }
+    }
+}

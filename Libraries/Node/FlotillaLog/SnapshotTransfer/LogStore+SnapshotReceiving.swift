@@ -1,0 +1,197 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+
+/// Receives and installs snapshots from other members and from clients. The functions are in the order of a transfer.
+extension LogStore {
+    /// How long a complete snapshot waits while the WAL cannot write the record of the snapshot's term.
+    private static var termTimeout: Duration { .seconds(5) }
+
+    // MARK: The offer
+
+    /// Starts to receive a snapshot if that is possible now. The sender repeats an offer that is ignored.
+    package func receiveOffer(of name: SnapshotName, from sender: ServerUID, for server: Server) {
+        let log = server.log
+        // The leader keeps its log after the snapshot that is being installed.
+        guard !log.work.isInstalling, log.offersIgnoredUntil ?? now <= now else { return }
+        let previous = log.incoming
+        if let previous {
+            guard !previous.isComplete else { return }
+            if previous.name == name, previous.sender != sender {
+                log.incoming?.switchSender(to: sender)
+                requestChunk(for: server)
+            }
+            guard name.index > previous.name.index else { return }
+        } else {
+            guard !receivers.isFull, flushBeforeTransfer(server) else { return }
+        }
+        log.incoming = IncomingTransfer(id: receivers.add(log.uid), name: name, sender: sender, at: now)
+        host.report(.incomingSnapshot(.started(name, replacing: previous?.name)), of: server)
+        requestChunk(for: server)
+    }
+
+    /// Nothing is flushed during a transfer, which may take hours, and WAL files must not wait that long. A few
+    /// entries need no flush, because they can be carried.
+    ///
+    /// - Returns: `false` if a flush could not include all entries now.
+    private func flushBeforeTransfer(_ server: Server) -> Bool {
+        guard server.log.table.byteCount > settings.carryBytes else { return true }
+        let position = host.position(of: server)
+        guard !server.log.work.isWritingSegments, position.durable == position.last else { return false }
+        flush(server, through: position.durable)
+        return true
+    }
+
+    // MARK: Chunks
+
+    private func requestChunk(for server: Server) {
+        let log = server.log
+        guard let incoming = log.incoming, let position = incoming.awaitedChunk else { return }
+        log.incoming?.chunkRequested(at: now)
+        let request = SnapshotRequest(
+            address: log.address(of: incoming.sender), snapshot: incoming.name, position: position)
+        host.send(.chunkRequest(request), from: server)
+    }
+
+    /// Handles a chunk from another member. A chunk that does not belong to the current transfer is ignored.
+    package func receive(_ part: SnapshotPart, for server: Server) {
+        guard let incoming = server.log.incoming, incoming.name == part.snapshot, incoming.sender == part.address.sender
+        else { return }
+        switch incoming.phase {
+        case .awaitingChunk(let position): if position == part.position { writeChunk(part.content, for: server) }
+        case .writingChunk: server.log.incoming?.buffer(part)
+        case .complete: break
+        }
+    }
+
+    /// Writes the chunk that the transfer awaits.
+    package func writeChunk(_ content: SnapshotPart.Content, for server: Server) {
+        let log = server.log
+        guard let incoming = log.incoming, let position = incoming.awaitedChunk else {
+            preconditionFailure("no chunk is awaited")
+        }
+        if case .gone = content { return abandonIncomingTransfer(of: server) }
+        log.incoming?.beginWriting()
+        let order = ChunkOrder(
+            cluster: log.cluster, snapshot: incoming.name, position: position, content: content,
+            number: log.reserveSegmentNumbers(), salt: host.nextRandom())
+        start(.writeChunk(order), of: server, .writeChunk(incoming.id))
+    }
+
+    func chunkWritten(of transfer: IncomingTransfer.ID, next: SnapshotPosition?, for server: Server) {
+        let log = server.log
+        guard let incoming = log.incoming, incoming.id == transfer else { return }
+        // Another leader may have sent the entries. The transfer would then only prevent flushes.
+        guard incoming.name.index > host.position(of: server).committed else {
+            return abandonIncomingTransfer(of: server)
+        }
+        log.incoming?.endWriting(next: next, at: now)
+        guard let position = log.incoming?.awaitedChunk else { return }
+        host.report(.incomingSnapshot(.chunkWritten(next: position)), of: server)
+        // A request for a chunk that has already arrived lets the sender read further ahead.
+        requestChunk(for: server)
+        if let content = log.incoming?.removeBufferedChunk() { writeChunk(content, for: server) }
+    }
+
+    // MARK: Installation
+
+    /// Commits a complete snapshot once no other job changes the server's files and the snapshot's term is durable in
+    /// the WAL. No stored entry may be newer than the durable term.
+    package func commitIncomingSnapshot(of server: Server) {
+        let log = server.log
+        guard let incoming = log.incoming, incoming.isComplete, !log.work.isWritingSegments,
+            !log.work.isWritingSnapshot, !host.machineStatus(of: server).isRestoring
+        else { return }
+        let position = host.position(of: server)
+        guard position.durableTerm >= incoming.name.term else { return }
+        guard incoming.name.index > position.committed else { return abandonIncomingTransfer(of: server) }
+        log.work.begin(.commit)
+        start(.commit(incoming.name), of: server, .commit(incoming.id))
+    }
+
+    func snapshotCommitted(
+        _ file: SnapshotFile, _ metadata: SnapshotMetadata, _ segments: [Segment], for server: Server
+    ) {
+        let log = server.log
+        precondition(log.incoming?.isComplete == true, "a snapshot was committed without a complete transfer")
+        log.incoming = nil
+        receivers.remove(log.uid)
+        log.offersIgnoredUntil = nil
+        log.work.beginInstalling()
+        log.addReceived(file, with: segments)
+        host.report(.incomingSnapshot(.committed(file, metadata)), of: server)
+    }
+
+    /// Finishes the installation of a committed snapshot. The host calls `startWaitingJobs` afterwards.
+    ///
+    /// - Parameter replaceState: makes the state machine and the consensus continue from the snapshot.
+    package func install(_ file: SnapshotFile, for server: Server, replaceState: () -> Void) {
+        server.log.markInstalled(file)
+        replaceState()
+        host.append(.snapshotFloor(server.log.uid, file.index, file.term))
+        host.releaseMemory(of: server)
+        server.log.work.end(.install)
+    }
+
+    // MARK: Failures
+
+    /// Handles the timeouts of a server's transfers in both directions. Called periodically while
+    /// `ServerLog.isTransferring` is set.
+    package func checkTransfers(of server: Server) {
+        commitIncomingSnapshot(of: server)
+        if let incoming = server.log.incoming { checkProgress(of: incoming, for: server) }
+        checkOutgoingTransfers(of: server)
+    }
+
+    private func checkProgress(of incoming: IncomingTransfer, for server: Server) {
+        if waitsForBlockedWAL(incoming, of: server) {
+            abandonIncomingTransfer(of: server)
+            flush(server, through: host.position(of: server).durable)
+        } else if incoming.hasStalled(at: now) {
+            abandonIncomingTransfer(of: server)
+        } else if incoming.isChunkOverdue(at: now) {
+            requestChunk(for: server)
+        }
+    }
+
+    /// Detects a possible deadlock: the snapshot waits for the record of its term, the WAL waits for a file, and the
+    /// release of that file may wait for a flush of this server.
+    private func waitsForBlockedWAL(_ incoming: IncomingTransfer, of server: Server) -> Bool {
+        incoming.isComplete && host.disk.isWALBlocked && host.position(of: server).durableTerm < incoming.name.term
+            && incoming.progressAt + Self.termTimeout <= now
+    }
+
+    func transferJobFailed(of transfer: IncomingTransfer.ID, _ error: StorageError, for server: Server) {
+        if let incoming = server.log.incoming, incoming.id == transfer {
+            if error.isOutOfSpace { declineSnapshots(from: incoming.sender, for: server) }
+            endIncomingTransfer(of: server, .notWritten(incoming.name, error))
+        }
+        // Obsolete files may occupy the disk space.
+        if error.isOutOfSpace { retries.scheduleCompactions(by: now + .seconds(1)) }
+        endNodeIfDiskFailed(error)
+    }
+
+    /// A request for the snapshot at index 0 tells the sender to keep nothing for this member. Nodes before 0.3 answer
+    /// that they do not have that snapshot.
+    private func declineSnapshots(from sender: ServerUID, for server: Server) {
+        server.log.offersIgnoredUntil = now + IncomingTransfer.fullDiskPause
+        let request = SnapshotRequest(
+            address: server.log.address(of: sender), snapshot: SnapshotName(index: .zero, term: .zero),
+            position: .file(offset: 0))
+        host.send(.chunkRequest(request), from: server)
+    }
+
+    private func abandonIncomingTransfer(of server: Server) {
+        endIncomingTransfer(of: server, .abandoned)
+        startWaitingJobs(of: server)
+    }
+
+    /// Ends the transfer, if there is a transfer, and deletes its files.
+    func endIncomingTransfer(of server: Server, _ failure: TransferFailure) {
+        if server.log.incoming.take() != nil {
+            receivers.remove(server.log.uid)
+            start(.abandon, of: server, .removePartialSnapshot)
+        }
+        host.report(.incomingSnapshot(.failed(failure)), of: server)
+    }
+}

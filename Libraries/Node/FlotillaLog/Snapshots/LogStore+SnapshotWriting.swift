@@ -1,0 +1,58 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+
+/// Writes a server's own snapshots and checkpoints. The host decides when to take a snapshot, and freezes the state.
+extension LogStore {
+    /// Starts to write a snapshot or a checkpoint. No other snapshot may be in progress.
+    package func writeSnapshot(_ order: SnapshotOrder, of server: Server) {
+        let index = order.metadata.index
+        precondition(
+            index <= host.position(of: server).durable, "snapshot \(index) may need entries that are not durable")
+        server.log.work.beginSnapshot()
+        start(.snapshot(order), of: server, .snapshot(at: index))
+    }
+
+    /// Starts to rename a checkpoint to a snapshot. No other snapshot may be in progress.
+    package func promote(_ checkpoint: SnapshotFile, of server: Server) {
+        precondition(server.log.snapshots.checkpoints.contains(checkpoint), "\(checkpoint.name) is not a checkpoint")
+        server.log.work.beginSnapshot()
+        start(.promote(checkpoint), of: server, .snapshot(at: checkpoint.index))
+    }
+
+    /// The log is compacted only when the snapshot's WAL record is durable, too.
+    func snapshotWritten(_ file: SnapshotFile, for server: Server) {
+        let log = server.log
+        log.work.endSnapshot()
+        log.addWritten(file)
+        if file.kind == .snapshot {
+            log.damagedSnapshots.snapshotWritten(at: file.index)
+            host.append(.snapshotFloor(log.uid, file.index, file.term))
+        }
+        host.report(.snapshotWritten(file), of: server)
+    }
+
+    func snapshotFailed(at index: LogIndex, _ error: StorageError, for server: Server) {
+        server.log.work.endSnapshot()
+        if error.code != .machine {
+            guard error.isOutOfSpace else { return host.endNode(because: error) }
+            retries.writeFailed(at: now)
+        }
+        host.report(.snapshotFailed(at: index, error), of: server)
+    }
+
+    /// Requests a replacement for an unreadable snapshot. Members that were receiving the snapshot are offered the
+    /// replacement.
+    ///
+    /// - Returns: `false` if the file is not a snapshot of the server.
+    @discardableResult
+    func replaceSnapshot(named name: String, of server: Server, after error: StorageError) -> Bool {
+        let log = server.log
+        guard let file = log.snapshots.snapshots.first(where: { $0.name == name }) else { return false }
+        for member in log.outgoing.members(where: { $0.file == file }) { log.outgoing.restart(member, at: now) }
+        if log.damagedSnapshots.record(file, of: log.snapshots, isCorrupt: error.code == .corrupt, at: now) {
+            host.wake(server)
+        }
+        return true
+    }
+}
