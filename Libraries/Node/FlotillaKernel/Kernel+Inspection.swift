@@ -39,7 +39,12 @@ extension Kernel {
     package var isRosterSaved: Bool { rosterBook.isSaved }
 
     /// How many bytes of entries are in memory.
-    package var bytesInMemory: Int { memoryBytes }
+    package var bytesInMemory: Int { entryMemory.bytes }
+
+    /// The same number, computed from all tables and queues.
+    package var recountedBytesInMemory: Int {
+        servers.reduce(0) { $0 + $1.table.byteCount + $1.delayed.bytes + $1.lowPriority.bytes }
+    }
 
     /// How many bytes are reserved for requests that wait, for their reads and for their answers.
     package var bytesForAnswers: Int { answerRoom.usedBytes }

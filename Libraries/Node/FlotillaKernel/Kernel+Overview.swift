@@ -70,7 +70,7 @@ extension Kernel {
             NamedValue("leads_as_last_resort", configuration.leadsAsLastResort ? 1 : 0),
             NamedValue("connections", UInt64(links.count)),
             NamedValue("plain_connections", UInt64(plainConnections)),
-            NamedValue("memory_table_bytes", UInt64(clamping: memoryBytes)),
+            NamedValue("memory_table_bytes", UInt64(clamping: entryMemory.bytes)),
             NamedValue("answer_bytes", UInt64(answerRoom.usedBytes)),
             NamedValue("worst_peer_queued_bytes", UInt64(peers.map(queuedBytes).max() ?? 0)),
             NamedValue("event_loop_delay_nanoseconds", loopUse.worstDelay.wholeNanoseconds),

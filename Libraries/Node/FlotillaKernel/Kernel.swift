@@ -291,12 +291,7 @@ public final class Kernel {
     var isFull = false
     /// Whether the pings of some other node say so.
     var isAnyPeerFull = false
-    /// Bytes of entries in memory, and of commands that wait to be appended.
-    var memoryBytes = 0
-    /// About the most bytes of entries that one server has in memory. It is kept up to date only while memory is short.
-    var largestTableBytes = 0
-    /// The bytes of the commands that were last refused for want of memory; 0 once there is room for any.
-    var bytesRefusedForMemory = 0
+    var entryMemory: EntryMemory
     /// Background jobs that have not ended, by their numbers.
     var jobs: [UInt64: (server: ServerUID, work: PendingJob)] = [:]
     /// The number of the last job.
@@ -341,6 +336,7 @@ public final class Kernel {
         self.configuration = configuration
         storagePolicies = StoragePolicies(configuration)
         room = NodeRoom(configuration)
+        entryMemory = EntryMemory(limit: configuration.memoryTableBytes)
         answerRoom = AnswerRoom(limit: configuration.memoryPlan?.answers ?? .max)
         var registry = registry
         registry.register(hidden: Catalogue.self)

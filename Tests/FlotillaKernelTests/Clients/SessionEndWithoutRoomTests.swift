@@ -44,7 +44,7 @@ import Testing
         switch shortage {
         case .logLimit: node.status.limitReached = !hasRoom
         case .diskSpace: node.status.diskFull = !hasRoom
-        case .memory: node.kernel.memoryBytes += hasRoom ? -(1 << 40) : 1 << 40
+        case .memory: node.kernel.entryMemory.bytes += hasRoom ? -(1 << 40) : 1 << 40
         }
         node.kernel.walCompleted([], status: node.status)
     }

@@ -47,7 +47,7 @@ import Testing
             #expect(tombstones(node).map(\.index) == [server.core.lastIndex])
             #expect(tombstones(node).map(\.term) == [server.core.term])
             #expect(node.jobs.contains { if case .removeServer = $0.work { true } else { false } })
-            #expect(node.kernel.memoryBytes == 0)
+            #expect(node.kernel.entryMemory.bytes == 0)
         }
         let after = client.add(4, to: server.uid)[0]
         #expect(client.rejection(after)?.code == .unknownServer)

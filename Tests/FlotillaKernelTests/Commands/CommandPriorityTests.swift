@@ -149,7 +149,7 @@ import Testing
         fleet.settle()
         #expect(client.number(80) == 1)
         #expect(link.openCommandBytes == 0)
-        #expect(kernel.memoryBytes == server.table.byteCount)
+        #expect(kernel.entryMemory.bytes == server.table.byteCount)
     }
 
     @Test func `a broken one closes its connection, and those before it are appended`() throws {

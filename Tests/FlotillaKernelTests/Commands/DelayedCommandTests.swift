@@ -49,7 +49,7 @@ import Testing
         client.put(ofBytes: 10, to: server.uid)
         freeDisk()
         #expect(server.core.lastIndex == 5 && server.delayed.isEmpty)
-        #expect(fleet[1].kernel.memoryBytes == server.table.byteCount)
+        #expect(fleet[1].kernel.entryMemory.bytes == server.table.byteCount)
     }
 
     @Test func `commands wait for the disk, and keep their order`() {

@@ -49,7 +49,7 @@ import Testing
 
     @Test func `a follower keeps to the memory limit, and catches up when it has room`() async throws {
         await put(60)
-        #expect(fleet[full].kernel.memoryBytes < Self.limit + 11_000)
+        #expect(fleet[full].kernel.entryMemory.bytes < Self.limit + 11_000)
         #expect(fleet[full].kernel.isFull && follower.counters.appendsHeldBack > 0)
         #expect(follower.core.leader == leader.server.uid)
         files.disk(full).isFull.withLock { $0 = false }
@@ -76,7 +76,7 @@ import Testing
     @Test func `a needed follower far above its limit goes on as soon as its disk has room`() async throws {
         await put(20)
         // As if other clusters had entries that they can't commit.
-        fleet[full].kernel.memoryBytes += 3 * Self.limit
+        fleet[full].kernel.entryMemory.bytes += 3 * Self.limit
         fleet.kill(fleet[third])
         let waiting = submit()
         await files.run(milliseconds: 3_000)

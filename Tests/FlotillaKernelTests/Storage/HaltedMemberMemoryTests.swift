@@ -60,7 +60,7 @@ import Testing
         for node in fleet.nodes { flush(node) }
         let answer = fleet.client(of: fleet[3])
         let sum = answer.add(1, to: other.uid)[0]
-        #expect(fleet[3].kernel.memoryBytes < 1 << 20)
+        #expect(fleet[3].kernel.entryMemory.bytes < 1 << 20)
         #expect(answer.number(sum) == 1)
     }
 }

@@ -77,7 +77,7 @@ import Testing
         #expect(flush(fleet) == 0)
         fleet.run(milliseconds: 50)
         #expect(flush(fleet) == 1)
-        #expect(fleet[1].kernel.memoryBytes < Self.bound / 2)
+        #expect(fleet[1].kernel.entryMemory.bytes < Self.bound / 2)
         #expect(try fill(servers, client, valueBytes: 1_000) > first / 2)
     }
 
@@ -86,7 +86,7 @@ import Testing
         let (servers, client) = (try servers(2, fleet), fleet.client(of: fleet[1]))
         _ = try fill([servers[0]], client, valueBytes: 1_000)
         #expect(try fill([servers[1]], client, valueBytes: 1_000) > 20)
-        #expect(fleet[1].kernel.memoryBytes <= Self.bound + 100)
+        #expect(fleet[1].kernel.entryMemory.bytes <= Self.bound + 100)
     }
 
     @Test func `clusters that use about as much are refused alike`() throws {
@@ -100,7 +100,7 @@ import Testing
     @Test func `a node that refuses long commands for a while says that it has no room`() throws {
         let fleet = try fleet()
         _ = try fill(try servers(1, fleet), fleet.client(of: fleet[1]), valueBytes: 150_000)
-        #expect(fleet[1].kernel.memoryBytes < Self.bound / 8 * 7)
+        #expect(fleet[1].kernel.entryMemory.bytes < Self.bound / 8 * 7)
         #expect(fleet.run { fleet[1].kernel.isFull })
         #expect(flush(fleet) == 1)
         #expect(fleet.run { !fleet[1].kernel.isFull })
@@ -133,7 +133,7 @@ import Testing
         fleet.run(milliseconds: 50)
         let flushed = flush(fleet)
         #expect((15...25).contains(flushed), "\(flushed)")
-        #expect(fleet[1].kernel.memoryBytes <= Self.bound / 2)
+        #expect(fleet[1].kernel.entryMemory.bytes <= Self.bound / 2)
         fleet.run(milliseconds: 50)
         #expect(flush(fleet) == 0)
         #expect(try fill(servers, client, valueBytes: 1_000) > 200)

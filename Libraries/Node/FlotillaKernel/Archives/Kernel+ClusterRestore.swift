@@ -123,7 +123,7 @@ extension Kernel {
         guard server.log.incoming == nil, !server.log.work.isInstalling else {
             return respond(.error(FlotillaError(.busy, "\(server.creation.id) is receiving a snapshot")), to: ticket)
         }
-        if memoryBytes + entries.readableBytes > configuration.memoryTableBytes || walStatus.limitReached
+        if !entryMemory.fits(entries.readableBytes) || walStatus.limitReached
             || walStatus.diskFull
         {
             return respond(

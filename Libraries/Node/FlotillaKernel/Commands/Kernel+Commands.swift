@@ -27,7 +27,7 @@ extension Kernel {
             ?? refusalForRoom(by: server, on: link, count: count, bytes: items.readableBytes)
         {
             // The client sends commands again in the order in which they are rejected.
-            if refusal.code != .busy { reject(server.delayed.takeAll(), by: server, refusal) }
+            if refusal.code != .busy { reject(entryMemory.drain(&server.delayed), by: server, refusal) }
             server.counters.rejectedCommands += UInt64(count)
             if refusal.code == .busy { server.counters.busyRejections += UInt64(count) }
             return try refuse(items, count: count, server: uid, refusal, on: link)

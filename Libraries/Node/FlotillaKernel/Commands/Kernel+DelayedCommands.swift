@@ -35,7 +35,7 @@ extension Kernel {
     private func takesDelayedCommands(_ server: HostedServer) -> Bool {
         guard !server.delayed.isEmpty else { return false }
         guard let refusal = refusalOfCommands(by: server) else { return true }
-        reject(server.delayed.takeAll(), by: server, refusal)
+        reject(entryMemory.drain(&server.delayed), by: server, refusal)
         return false
     }
 

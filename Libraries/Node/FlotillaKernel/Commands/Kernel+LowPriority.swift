@@ -18,7 +18,7 @@ extension Kernel {
         if let refusal = refusalOfEntries(by: server) ?? refusalOfHalted(server) {
             // If the transfer fails, this leader goes on with them.
             if refusal.code == .transferring { return false }
-            reject(server.lowPriority.takeAll(), by: server, refusal)
+            reject(entryMemory.drain(&server.lowPriority), by: server, refusal)
             return false
         }
         // These commands were accepted, so they are not rejected now: housekeeping notices when there is room again.
@@ -30,12 +30,12 @@ extension Kernel {
     }
 
     var hasRoomForLowPriority: Bool {
-        memoryBytes <= configuration.memoryTableBytes && !walStatus.limitReached && !walStatus.diskFull && !isStopping
+        entryMemory.fits() && !walStatus.limitReached && !walStatus.diskFull && !isStopping
     }
 
     /// Drops the commands of closed connections.
     private func dropCommandsOfClosedLinks(_ server: HostedServer) {
-        for batch in server.lowPriority.removeAll(where: { links[$0.link.id] == nil }) { memoryBytes -= batch.bytes }
+        _ = entryMemory.drain(&server.lowPriority) { links[$0.link.id] == nil }
     }
 
     /// Tries again to append commands that have waited for room.

@@ -8,10 +8,9 @@ extension Kernel {
         guard count > 0 else { return }
         link.openCommands += count
         link.openCommandBytes += items.readableBytes
-        memoryBytes += items.readableBytes
-        queue.append(
-            WaitingCommands.Batch(
-                link: link, number: counters.framesReceived, items: items, count: count, bytes: items.readableBytes))
+        let batch = WaitingCommands.Batch(
+            link: link, number: counters.framesReceived, items: items, count: count, bytes: items.readableBytes)
+        entryMemory.update(&queue) { $0.append(batch) }
     }
 
     /// Whether an earlier frame of normal priority still waits. Commands of low priority must not overtake it.
@@ -35,19 +34,20 @@ extension Kernel {
                 let bytes = count == batch.count ? batch.bytes : appended
                 // While they waited, each was counted together with the header of its item.
                 batch.link.openCommandBytes -= bytes
-                memoryBytes -= bytes
-                server[keyPath: queue].removeFromFirst(count, bytes: bytes)
+                entryMemory.update(&server[keyPath: queue]) { $0.removeFromFirst(count, bytes: bytes) }
             } catch {
                 batch.link.openCommandBytes = before - batch.bytes
                 batch.link.openCommands -= batch.count - count
-                memoryBytes -= batch.bytes
-                server[keyPath: queue].removeFromFirst(batch.count, bytes: batch.items.readableBytes)
+                entryMemory.update(&server[keyPath: queue]) {
+                    $0.removeFromFirst(batch.count, bytes: batch.items.readableBytes)
+                }
                 let refusal = FlotillaError(.refused, error.description)
                 let isLater = { (other: WaitingCommands.Batch) in
                     other.link === batch.link && other.number > batch.number
                 }
                 reject(
-                    server.delayed.removeAll(where: isLater) + server.lowPriority.removeAll(where: isLater), by: server,
+                    entryMemory.drain(&server.delayed, where: isLater)
+                        + entryMemory.drain(&server.lowPriority, where: isLater), by: server,
                     refusal)
                 refuseConnection(batch.link, refusal, sendsError: true)
             }
@@ -59,7 +59,6 @@ extension Kernel {
         for batch in batches {
             batch.link.openCommands -= batch.count
             batch.link.openCommandBytes -= batch.bytes
-            memoryBytes -= batch.bytes
             server.counters.rejectedCommands += UInt64(batch.count)
             // An item that can't be read has no correlation to reject.
             try? refuse(batch.items, count: batch.count, server: server.uid, error, on: batch.link)

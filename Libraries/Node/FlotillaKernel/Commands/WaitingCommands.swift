@@ -17,6 +17,8 @@ struct WaitingCommands {
 
     private var batches: Deque<Batch> = []
     private(set) var count = 0
+    /// Invariant: the total size of the batches. Changes go through `EntryMemory`.
+    private(set) var bytes = 0
 
     var isEmpty: Bool { batches.isEmpty }
     var first: Batch? { batches.first }
@@ -40,11 +42,13 @@ struct WaitingCommands {
     mutating func append(_ batch: Batch) {
         batches.append(batch)
         count += batch.count
+        bytes += batch.bytes
     }
 
     /// Removes commands from the front of the first batch, and so many of its bytes.
     mutating func removeFromFirst(_ taken: Int, bytes: Int) {
         count -= taken
+        self.bytes -= bytes
         batches[0].count -= taken
         batches[0].bytes -= bytes
         batches[0].items.moveReaderIndex(forwardBy: bytes)
@@ -57,11 +61,9 @@ struct WaitingCommands {
         let removed = batches.filter(condition)
         batches.removeAll(where: condition)
         count -= removed.reduce(0) { $0 + $1.count }
+        bytes -= removed.reduce(0) { $0 + $1.bytes }
+        // An empty queue keeps no storage.
+        if batches.isEmpty { batches = [] }
         return Array(removed)
-    }
-
-    mutating func takeAll() -> [Batch] {
-        defer { self = WaitingCommands() }
-        return Array(batches)
     }
 }

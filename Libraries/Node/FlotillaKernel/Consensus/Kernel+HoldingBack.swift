@@ -22,7 +22,7 @@ struct HeldBack {
 extension Kernel {
     /// Whether followers may have to hold commands back. One turn may bring many messages, which gather in the open batch.
     var isShortOfRoom: Bool {
-        isNearMemoryLimit(adding: open.bytes.readableBytes) || walStatus.limitReached || walStatus.diskFull
+        entryMemory.needsReserve(for: open.bytes.readableBytes) || walStatus.limitReached || walStatus.diskFull
             || room.backlog.isFull
     }
 
@@ -57,8 +57,8 @@ extension Kernel {
 
     private func hasRoomForEntries(of server: HostedServer) -> Bool {
         guard !walStatus.limitReached, !walStatus.diskFull, !room.backlog.isFull else { return false }
-        if memoryBytes <= memoryLimit(for: server) { return true }
-        guard memoryBytes / 2 <= configuration.memoryTableBytes else { return false }
+        if entryMemory.bytes <= memoryLimit(for: server) { return true }
+        guard !entryMemory.isFarOverLimit else { return false }
         // A flush may free memory in a moment, and the leader would have to send all of it again.
         guard isFull || isDataDiskFull else { return true }
         // Others have the memory, perhaps a cluster that can't commit. This server goes on, one flush at a time.
@@ -69,7 +69,7 @@ extension Kernel {
     private func isNeeded(_ server: HostedServer, by append: AppendEntries) -> Bool {
         let (next, timeout) = (server.core.lastIndex.next, configuration.raft.electionTimeout)
         // Nothing would free that memory again.
-        if isUnableToFlush(server), memoryBytes / 2 > configuration.memoryTableBytes { return false }
+        if isUnableToFlush(server), entryMemory.isFarOverLimit { return false }
         if let until = server.heldBack?.neededUntil, now < until { return true }
         guard let held = server.heldBack, held.index == next, held.neededUntil == nil else {
             server.heldBack = HeldBack(index: next, since: now)

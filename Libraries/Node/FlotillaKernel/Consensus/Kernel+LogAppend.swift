@@ -12,14 +12,10 @@ extension Kernel {
         seal(server)
         server.counters.truncations += 1
         displace(server.pending.takePlaces(from: index), of: server)
-        let before = server.table.byteCount
-        // After a restart, uncommitted entries may be in segments only.
-        if index >= server.table.firstIndex {
-            server.table.truncate(from: index)
-        } else {
-            server.table.reset(after: index.previous)
+        entryMemory.update(server.table) { table in
+            // After a restart, uncommitted entries may be in segments only.
+            if index >= table.firstIndex { table.truncate(from: index) } else { table.reset(after: index.previous) }
         }
-        memoryBytes -= before - server.table.byteCount
         logs.truncate(server, from: index)
         server.segmentReads.releaseFetched()
         server.restart.lastIndex = min(server.restart.lastIndex, index.previous)
@@ -106,11 +102,9 @@ extension Kernel {
     private func store(
         _ bytes: ByteBuffer, first: LogIndex, count: Int, lastTerm: Term, _ epoch: LogEpoch, of server: HostedServer
     ) {
-        server.table.append(bytes, first: first, count: count)
+        entryMemory.append(bytes, first: first, count: count, to: server.table)
         noteTail(of: server, after: bytes.readableBytes)
-        memoryBytes += bytes.readableBytes
         room.backlog.add(bytes.readableBytes)
-        largestTableBytes = max(largestTableBytes, server.table.byteCount)
         let written = bytes.readableBytes < MemoryTable.smallBatchBytes ? recordBytes.copy(bytes) : bytes
         output.records.append(
             .entries(

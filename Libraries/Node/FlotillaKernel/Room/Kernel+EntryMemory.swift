@@ -6,39 +6,25 @@ import HeapModule
 
 /// Keeps the entries in memory below their limit.
 extension Kernel {
-    /// The last part of the limit is for servers that use little.
-    private var reservedMemory: Int { configuration.memoryTableBytes / 32 }
-
-    func isNearMemoryLimit(adding bytes: Int) -> Bool {
-        memoryBytes + bytes > configuration.memoryTableBytes - reservedMemory
-    }
-
-    /// How many bytes all servers may have in memory when one of them takes commands. Only servers that have far less than
-    /// the largest may use the reserve. If all below the average could, they would take whatever flushes free, and the
-    /// others would wait until their own flush.
+    /// Returns the node's memory usage up to which a server accepts commands.
     func memoryLimit(for server: HostedServer) -> Int {
-        let isLarge = server.table.byteCount > largestTableBytes / 8 && servers.runningCount > 1
-        return configuration.memoryTableBytes - (isLarge ? reservedMemory : 0)
+        entryMemory.limit(for: server.table, amongServers: servers.runningCount)
     }
 
-    /// Why a leader has no memory for commands; `nil` if it has.
+    /// Returns an error if a leader has no memory for commands.
     func refusalForMemory(of bytes: Int, by server: HostedServer) -> FlotillaError? {
-        let limit = configuration.memoryTableBytes
-        guard memoryBytes + bytes > limit - reservedMemory, memoryBytes + bytes > memoryLimit(for: server) else {
-            bytesRefusedForMemory = 0
+        guard entryMemory.needsReserve(for: bytes), entryMemory.bytes + bytes > memoryLimit(for: server) else {
+            entryMemory.clearRefusal()
             return nil
         }
-        // Flushes free only what is above half of the limit, so no other node need have room for more than that.
-        if bytes <= limit / 2 { bytesRefusedForMemory = bytes + limit - memoryLimit(for: server) }
-        return FlotillaError(.busy, "memory-table-max-bytes (\(limit)) is reached on \(identity.name)")
+        entryMemory.recordRefusal(of: bytes, serverLimit: memoryLimit(for: server))
+        return FlotillaError(.busy, "memory-table-max-bytes (\(entryMemory.limit)) is reached on \(identity.name)")
     }
 
     /// Releases the entries in memory that are applied and in segments, or that nothing needs.
     func releaseMemory(of server: HostedServer) {
         let last = server.log.lastReleasableEntry(settled: server.releasableIndex, base: server.core.logTerms.baseIndex)
-        let before = server.table.byteCount
-        server.table.release(through: last)
-        memoryBytes -= before - server.table.byteCount
+        entryMemory.update(server.table) { $0.release(through: last) }
     }
 
     /// Flushes the servers with the most bytes in memory if all servers together use more than half of the limit.
@@ -46,11 +32,10 @@ extension Kernel {
     /// Otherwise flushes start when log files become full. But memory may reach the limit before that. Commands would
     /// be refused then, so no log file would ever become full.
     func flushLargestServers() {
-        let bound = configuration.memoryTableBytes / 2
-        largestTableBytes = memoryBytes > bound ? servers.reduce(0) { max($0, $1.table.byteCount) } : 0
-        // The disk is full. `retryWrites` tries again later.
-        guard memoryBytes > bound, logs.nextWriteRetry == nil else { return }
-        var excess = memoryBytes - bound
+        entryMemory.measureLargest(of: servers.lazy.map(\.table))
+        var excess = entryMemory.excessBytes
+        // If the disk is full, `retryWrites` tries again later.
+        guard excess > 0, logs.nextWriteRetry == nil else { return }
         // A few of many servers are enough, so a heap is faster than sorting.
         var largest = Heap(
             servers.lazy.filter { $0.table.byteCount > 0 }

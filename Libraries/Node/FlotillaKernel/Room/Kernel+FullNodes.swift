@@ -18,17 +18,14 @@ extension Kernel {
     private var reasonForNoRoom: String? {
         if walStatus.diskFull { return "the disk of the write-ahead log is full" }
         if walStatus.limitReached { return "wal-max-total-bytes is reached" }
-        // Commands are refused before memory reaches the limit, and long ones far before it.
-        let limit = configuration.memoryTableBytes
-        let needed = max(limit / 16, bytesRefusedForMemory)
-        return memoryBytes > limit - needed ? "memory-table-max-bytes is reached" : nil
+        return entryMemory.isExhausted ? "memory-table-max-bytes is reached" : nil
     }
 
     /// Checks whether there is room for commands. If there is none for a while, leaders hand over.
     func checkCapacity() {
         isAnyPeerFull = peers.contains { $0.isUp && $0.isFull }
         guard let reason = reasonForNoRoom else {
-            bytesRefusedForMemory = 0
+            entryMemory.clearRefusal()
             guard let since = fullSince else { return }
             fullSince = nil
             if isFull { setFull(false) { .roomAgain(after: self.now - since) } }
@@ -92,9 +89,9 @@ extension Kernel {
     /// Whether a leader refuses even short commands, such as those that renew leases.
     func refusesAllCommands(_ server: HostedServer) -> Bool {
         walStatus.diskFull || walStatus.limitReached
-            || memoryBytes > memoryLimit(for: server)
-                - min(configuration.shortFrameBytes, configuration.memoryTableBytes / 64)
-            || isFull && memoryLimit(for: server) < configuration.memoryTableBytes
+            || entryMemory.bytes > memoryLimit(for: server)
+                - min(configuration.shortFrameBytes, entryMemory.limit / 64)
+            || isFull && memoryLimit(for: server) < entryMemory.limit
             || isAnyPeerFull && refusalForFullMembers(of: server) != nil
     }
 

@@ -17,7 +17,7 @@ extension Kernel {
         updateReservations()
         updateOwnRoom()
         let unapplied =
-            room.gate.mayBeExceeded(byEntries: memoryBytes) ? servers.reduce(0) { $0 + $1.unappliedGrowth } : 0
+            room.gate.mayBeExceeded(byEntries: entryMemory.bytes) ? servers.reduce(0) { $0 + $1.unappliedGrowth } : 0
         room.gate.beginPeriod(unapplied: unapplied, data: room.states.dataBytes, at: now)
         room.gate.note(room.capacity.room)
         for peer in peers where peer.isUp { room.gate.note(peer.room) }
@@ -52,7 +52,7 @@ extension Kernel {
     }
 
     /// The memory that the kernel knows to be in use.
-    package var countedBytes: Int { room.states.bytes + memoryBytes + answerRoom.usedBytes }
+    package var countedBytes: Int { room.states.bytes + entryMemory.bytes + answerRoom.usedBytes }
 
     /// Why the large clusters on this node can't grow; `nil` if they can.
     package var lackOfRoom: String? {

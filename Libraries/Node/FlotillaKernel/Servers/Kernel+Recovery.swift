@@ -43,7 +43,7 @@ extension Kernel {
         if let failure { halt(server, failure, isLocal: true) }
         server.logClock.follow(max(timeOfLastEntry(in: server.table), recovered.baseTime), at: now)
         ownClock.note(past: server.logClock.time)
-        memoryBytes += server.table.byteCount
+        entryMemory.add(server.table)
         recoverSnapshot(recovered, for: server)
         markDirty(server)
     }

@@ -82,7 +82,7 @@ extension Kernel {
         applyMark.clear(server.uid)
         stopped.remove(server.uid)
         respond(.error(error), to: stopped.waiters.take { $0.awaited == server.uid })
-        memoryBytes -= server.table.byteCount
+        entryMemory.remove(server.table)
         for ticket in durableStarts.removeValue(forKey: server.uid) ?? [] where links[ticket.link]?.peer == nil {
             respond(.error(error), to: ticket)
         }
@@ -109,7 +109,7 @@ extension Kernel {
         respond(.error(error), to: server.applyWaiters.takeAll())
         respond(.error(error), to: server.logWaiters.takeAll())
         logs.close(server, because: error)
-        reject(server.delayed.takeAll() + server.lowPriority.takeAll(), by: server, error)
+        reject(entryMemory.drain(&server.delayed) + entryMemory.drain(&server.lowPriority), by: server, error)
         refuseWaitingWork(of: server, error)
         // The other members may have the entry that ends the cluster, and commit it.
         let ending =

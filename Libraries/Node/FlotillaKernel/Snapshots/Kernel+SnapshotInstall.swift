@@ -69,8 +69,7 @@ extension Kernel {
     func resetLog(of server: HostedServer, after index: LogIndex) {
         seal(server)
         displace(server.pending.takePlaces(from: index.next), of: server)
-        memoryBytes -= server.table.byteCount
-        server.table.reset(after: index)
+        entryMemory.update(server.table) { $0.reset(after: index) }
         logs.reset(server, after: index)
         server.segmentReads.releaseFetched()
         server.restart.lastIndex = min(server.restart.lastIndex, index)
