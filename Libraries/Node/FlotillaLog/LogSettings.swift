@@ -1,17 +1,17 @@
 /// The settings that apply to all logs on a node. `KernelConfiguration` documents the setting of each name.
 package struct LogSettings {
-    package var flushBytes: Int
-    package var logFilesBehind: Int
-    package var extraLogFiles: Int
-    package var serversPerExtraLogFile: Int
-    package var carryBytes: Int
-    package var carriedBytesPerFile: Int
-    package var snapshotBytes: Int
-    package var reclaimInterval: Duration
-    package var logTailBytes: Int
-    package var memoryTailBytes: Int
-    package var incomingSnapshots: Int
-    package var minorCompactions: Int
+    var flushBytes: Int
+    var logFilesBehind: Int
+    var extraLogFiles: Int
+    var serversPerExtraLogFile: Int
+    var carryBytes: Int
+    var carriedBytesPerFile: Int
+    var snapshotBytes: Int
+    var reclaimInterval: Duration
+    var logTailBytes: Int
+    var memoryTailBytes: Int
+    var incomingSnapshots: Int
+    var minorCompactions: Int
 
     package init(
         flushBytes: Int, logFilesBehind: Int, extraLogFiles: Int, serversPerExtraLogFile: Int, carryBytes: Int,

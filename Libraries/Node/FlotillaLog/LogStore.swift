@@ -19,7 +19,7 @@ package final class LogStore<Host: LogHost> {
     var receivers: SnapshotReceivers
     /// Invariant: contains each server whose repair has passed the phase `examining`, once.
     var repairingServers: [Server] = []
-    /// Invariant: contains each server whose log has `isHeldForReaders` set, once.
+    /// Invariant: contains each existing server whose log has `isHeldForReaders` set, once.
     var holdingServers: [Server] = []
     /// When a server may next take a snapshot only to measure its state.
     var nextMeasurement: Instant

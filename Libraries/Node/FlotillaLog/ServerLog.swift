@@ -26,7 +26,7 @@ package final class ServerLog {
     ///
     /// Invariant: only a truncation or a reset lowers the index.
     package private(set) var flushed: LogIndex { didSet { changed() } }
-    /// The snapshot that replaces the log through its index, according to a durable WAL record.
+    /// The snapshot that replaces the log through its index. Recovery starts from this snapshot or from a later snapshot.
     ///
     /// Invariant: the index never decreases, and no truncation reaches it.
     package private(set) var floor: SnapshotFile? { didSet { changed() } }
@@ -79,6 +79,7 @@ package final class ServerLog {
     /// Creates the log for the object that replaces a server when the server stops or starts again. The files and the
     /// running jobs carry over. Transfers, readers and repairs do not; the next read finds any damage again.
     package init(succeeding old: ServerLog, isStarting: Bool) {
+        // A stopped server knows no other members, so it starts neither a transfer nor a repair.
         precondition(old.incoming == nil && old.repair == nil, "the previous log was not closed")
         precondition(!old.work.isInstalling, "a server cannot stop while it installs a snapshot")
         (uid, cluster, table, policy) = (old.uid, old.cluster, old.table, old.policy)
@@ -97,7 +98,7 @@ package final class ServerLog {
         outgoing = old.outgoing
         outgoing.removeAll()
         reclaiming.endRound()
-        _ = repairBacklog.removeWaiting()
+        repairBacklog.setWaiting(nil)
         if isStarting, floor != nil { compaction.requestAfterRestart() }
     }
 

@@ -1,6 +1,5 @@
 import FlotillaConsensus
 import FlotillaFleet
-import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 

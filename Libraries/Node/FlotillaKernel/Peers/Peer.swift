@@ -1,5 +1,4 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 
 /// What this node knows of another one.

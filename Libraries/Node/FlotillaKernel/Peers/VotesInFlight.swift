@@ -1,4 +1,3 @@
-import FlotillaLog
 import FlotillaWire
 
 /// The requests for votes that are on their way to one node, by their targets.

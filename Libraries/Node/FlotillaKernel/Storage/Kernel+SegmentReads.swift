@@ -159,7 +159,7 @@ extension Kernel {
         } else if error.code == .corrupt, logs.repair(server, after: error) {
             for read in reads {
                 // The job has also read for queries that do not need the damaged entry.
-                let isLost = read.pending.indexes.contains(where: server.log.repairBacklog.isLost)
+                let isLost = read.pending.indexes.contains(where: server.log.repairBacklog.lostIndexes.contains)
                 let outlook =
                     isLost ? "no other member had it; write its value again" : "is being fetched from the other members"
                 postpone(read, of: server, "an entry that it needs is corrupted, and \(outlook): \(error)")

@@ -1,5 +1,4 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import NIOCore
 

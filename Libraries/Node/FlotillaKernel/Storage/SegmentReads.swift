@@ -6,7 +6,7 @@ import FlotillaWire
 ///
 /// Invariant: at most one read for each of the two purposes is running.
 package struct SegmentReads {
-    /// The entries for followers, with one element for each read. Invariant: none of the entries has been truncated.
+    /// The entries for followers, with one element for each read. A truncation must release them.
     private(set) var fetched: [[MemoryTable.Region]] = []
     /// The log's epoch when the running read for followers began.
     private var fetchEpoch: LogEpoch?

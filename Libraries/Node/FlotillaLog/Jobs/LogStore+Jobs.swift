@@ -11,7 +11,8 @@ extension LogStore {
         host.start(work, for: server.log.uid, as: LogJob(purpose: purpose))
     }
 
-    /// Handles the result of a job. The job's server may have been stopped or removed in the meantime.
+    /// Handles the result of a job. The job's server may have been stopped or removed in the meantime. The host
+    /// never reuses the UID of a removed server.
     package func jobEnded(_ job: LogJob, of uid: ServerUID, _ result: Result<StorageOutcome.Value, StorageError>) {
         guard let server = host.server(uid) else {
             if case .flush(let order, _) = job.purpose { finalFlushEnded(order, of: uid, result) }

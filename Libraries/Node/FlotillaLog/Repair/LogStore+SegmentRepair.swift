@@ -35,7 +35,7 @@ extension LogStore {
         guard !host.members(of: server).isEmpty else { return false }
         guard mayStartRepair(of: log) else {
             // A running repair of the same segment continues. A new repair would forget which members were asked.
-            if log.repair?.target?.segment != target.segment { log.repairBacklog.enqueue(target) }
+            if log.repair?.target?.segment != target.segment { log.repairBacklog.setWaiting(target) }
             return true
         }
         // Uncommitted entries may still be truncated. Reads of those entries are retried.
@@ -177,7 +177,8 @@ extension LogStore {
     func resumeRepair(of server: Server) {
         if let repair = server.log.repair {
             if repair.isReadyToWrite { write(repair, of: server) }
-        } else if server.log.repairBacklog.waiting != nil, let next = server.log.repairBacklog.removeWaiting() {
+        } else if let next = server.log.repairBacklog.waiting {
+            server.log.repairBacklog.setWaiting(nil)
             startRepair(next, of: server)
         }
     }

@@ -57,9 +57,9 @@ extension LogStore {
         let log = server.log
         // A repair whose entry all members lack ends soon, unless one of those members has gone down since.
         let isNearlyOver = repair.unavailable.map { now < $0.since + Self.unavailableTimeout * 2 } ?? false
-        guard !isNearlyOver, log.acceptsNewSegments, let next = log.repairBacklog.removeWaiting() else { return false }
+        guard !isNearlyOver, log.acceptsNewSegments, let next = log.repairBacklog.waiting else { return false }
         endRepair(of: server)
-        if let target = repair.target { log.repairBacklog.enqueue(target) }
+        log.repairBacklog.setWaiting(repair.target)
         return startRepair(next, of: server)
     }
 }

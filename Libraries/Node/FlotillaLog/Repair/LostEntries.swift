@@ -9,7 +9,7 @@ struct LostEntries {
     private static let limit = 64
 
     /// Invariant: at most `limit` indexes, without duplicates.
-    private var indexes: [LogIndex] = []
+    private(set) var indexes: [LogIndex] = []
     private var snapshots = 0
     private var next: Instant?
 

@@ -18,14 +18,12 @@ package struct RepairBacklog {
     private var searchFailedAt: Instant?
     @Indirect private var lostEntries: LostEntries?
 
-    /// Whether no member had an entry.
-    package func isLost(_ index: LogIndex) -> Bool { lostEntries?.contains(index) == true }
+    /// The most recent entries that no member had.
+    package var lostIndexes: [LogIndex] { lostEntries?.indexes ?? [] }
 
     func allowsGapSearch(at now: Instant) -> Bool { searchFailedAt.map { $0 + Self.searchInterval <= now } ?? true }
 
-    mutating func enqueue(_ target: RepairTarget) { waiting = target }
-
-    mutating func removeWaiting() -> RepairTarget? { waiting.take() }
+    mutating func setWaiting(_ target: RepairTarget?) { waiting = target }
 
     mutating func pauseGapSearches(at now: Instant) { searchFailedAt = now }
 

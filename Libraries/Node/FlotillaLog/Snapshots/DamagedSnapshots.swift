@@ -8,12 +8,12 @@ package struct DamagedSnapshots {
     private static let replacementInterval = Duration.seconds(30)
 
     /// Invariant: these files are offered to no member.
-    private var corruptFiles: [SnapshotFile] = []
+    package private(set) var corruptFiles: [SnapshotFile] = []
     /// Whether the newest snapshot must be written again, even at the same index.
     package private(set) var needsReplacement = false
     private var replacedAt: Instant?
 
-    package func contains(_ file: SnapshotFile) -> Bool { corruptFiles.contains(file) }
+    func contains(_ file: SnapshotFile) -> Bool { corruptFiles.contains(file) }
 
     /// - Parameter isCorrupt: whether the file's bytes are wrong. If the disk only refused a read, a later read may
     ///   succeed.
