@@ -32,9 +32,9 @@ struct HealingValuesTests {
     }
 
     @Test func `a node makes four copies at a time, and twenty handovers a second`() {
-        var reconciler = Reconciler()
-        let copies = (1...9).count { reconciler.beginCopy(of: ClusterID(high: 1, low: $0)) }
-        let handovers = (0..<100).count { reconciler.beginHandover(at: at(1 + $0 / 50)) }
+        var healingThrottle = HealingThrottle()
+        let copies = (1...9).count { healingThrottle.beginCopy(of: ClusterID(high: 1, low: $0)) }
+        let handovers = (0..<100).count { healingThrottle.beginHandover(at: at(1 + $0 / 50)) }
         #expect(copies == 4 && handovers == 40)
     }
 

@@ -6,14 +6,15 @@ func at(_ seconds: Int) -> Instant { Instant(nanoseconds: 0) + .seconds(seconds)
 
 /// A fleet and a cluster, and the planner's steps carried out on them.
 struct Scene {
-    var nodes: [NodeID: Planner.Node] = [:]
-    var cluster: Planner.Cluster
+    var nodes: [NodeID: HealingPlanner.Node] = [:]
+    var cluster: HealingPlanner.Cluster
 
     init(zones: String, on places: [Int], wanted: Int = 3, name: String = "c") throws {
-        cluster = Planner.Cluster(
+        cluster = HealingPlanner.Cluster(
             name: try ClusterName(name), configuration: ClusterConfiguration(members: []), leader: .none)
         for (number, zone) in zones.enumerated() {
-            nodes[Self.id(number)] = Planner.Node(name: try NodeName("n\(number)"), zone: "\(zone)", health: .stable)
+            nodes[Self.id(number)] = HealingPlanner.Node(
+                name: try NodeName("n\(number)"), zone: "\(zone)", health: .stable)
         }
         for place in places { apply(.add(try NodeName("n\(place)"))) }
         cluster.configuration.intent = Intent(voters: wanted, isManaged: true)
@@ -29,15 +30,15 @@ struct Scene {
         for id in dead { nodes[id]?.health = .down }
     }
 
-    var planner: Planner {
-        var watch = FleetWatch(stableAfter: .zero, deadAfter: .zero)
+    var planner: HealingPlanner {
+        var watch = DeadNodeDetector(stableAfter: .zero, deadAfter: .zero)
         var report = NodeReport()
         report.silent = watch.longSilent(among: dead, at: at(0))
         for (id, node) in nodes where node.health > .down {
             watch.cameUp(id, at: at(0))
             watch.record(report, from: id, at: at(0))
         }
-        return Planner(nodes, deaths: watch.deaths(at: at(0)))
+        return HealingPlanner(nodes, deaths: watch.deaths(at: at(0)))
     }
 
     /// The node that gets a member in the next step.
@@ -48,8 +49,8 @@ struct Scene {
         }
     }
 
-    var decision: Planner.Decision { planner.decide(for: cluster) }
-    var hosts: [Planner.Node] { cluster.configuration.voters.compactMap { nodes[$0.nodeID] } }
+    var decision: HealingPlanner.Decision { planner.decide(for: cluster) }
+    var hosts: [HealingPlanner.Node] { cluster.configuration.voters.compactMap { nodes[$0.nodeID] } }
     var crowding: Int { Dictionary(grouping: hosts, by: \.zone).values.reduce(0) { $0 + $1.count * $1.count } }
     var distance: (Int, Int, Int) {
         (
@@ -58,7 +59,7 @@ struct Scene {
         )
     }
 
-    mutating func apply(_ step: Planner.Step) {
+    mutating func apply(_ step: HealingPlanner.Step) {
         switch step {
         case .add(let name):
             let id = nodes.first { $0.value.name == name }?.key ?? .none
@@ -67,7 +68,7 @@ struct Scene {
                     id: ServerID(cluster: cluster.name, node: name), uid: ServerUID(high: 1, low: id.low), nodeID: id,
                     address: NodeAddress(host: "h", port: 1)))
         case .remove(let member): cluster.configuration = cluster.configuration.removing(member.uid)
-        case .move(let member, let name): for part in [Planner.Step.add(name), .remove(member)] { apply(part) }
+        case .move(let member, let name): for part in [HealingPlanner.Step.add(name), .remove(member)] { apply(part) }
         }
     }
 }

@@ -43,10 +43,10 @@ package struct NodeAdmission {
     }
 
     package var decision: Decision {
-        let strangers = Strangers(own: own, other: other)
+        let rosterMatch = RosterMatch(own: own, other: other)
         let isClaimed = honoursClaims && (own.claims(other) || other.claims(own))
-        if let reason = obstacleOfIdentities ?? strangers.obstacle(isClaimed: isClaimed) {
-            return other.claims(own) && strangers.obstacle(isClaimed: true) == nil
+        if let reason = obstacleOfIdentities ?? rosterMatch.obstacle(isClaimed: isClaimed) {
+            return other.claims(own) && rosterMatch.obstacle(isClaimed: true) == nil
                 ? .refusedClaim(reason: reason) : .differentFleets(reason: reason)
         }
         var known = own.roster

@@ -73,7 +73,7 @@ extension Kernel {
             NamedValue("memory_table_bytes", UInt64(clamping: entryMemory.bytes)),
             NamedValue("answer_bytes", UInt64(answerRoom.usedBytes)),
             NamedValue("worst_peer_queued_bytes", UInt64(peers.map(queuedBytes).max() ?? 0)),
-            NamedValue("event_loop_delay_nanoseconds", loopUse.worstDelay.wholeNanoseconds),
+            NamedValue("event_loop_delay_nanoseconds", eventLoopLoad.worstDelay.wholeNanoseconds),
             NamedValue("out_of_room", isFull ? 1 : 0),
             NamedValue("data_disk_full", isDataDiskFull ? 1 : 0),
             NamedValue("frames_received_total", counters.framesReceived),
@@ -110,7 +110,7 @@ extension Kernel {
     private func slowness(of server: HostedServer) -> [NamedValue] {
         [
             server.pace.slowAverage(at: now).map { NamedValue("slow_machine_nanoseconds", $0) },
-            loopUse.permille[server.uid].map { NamedValue("event_loop_permille", $0) },
+            eventLoopLoad.permille[server.uid].map { NamedValue("event_loop_permille", $0) },
         ].compactMap { $0 }
     }
 
@@ -166,7 +166,7 @@ extension Kernel {
             NamedValue("live_bytes", UInt64(server.liveBytes)),
             NamedValue("state_bytes", UInt64(stateBytes(of: server))),
             NamedValue("waiting_queries", UInt64(server.reads.count)),
-            NamedValue("commit_latency_nanoseconds", server.commitClock.latest),
+            NamedValue("commit_latency_nanoseconds", server.commitLatencyTimer.latest),
         ]
     }
 }

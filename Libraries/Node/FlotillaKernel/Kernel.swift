@@ -47,9 +47,9 @@ import NIOCore
 /// - `Names`, `Catalogue`: which cluster has a name, by the nodes and by the catalogue
 /// - `Compatibility`: what each release, format level and founding state permits
 /// - `Unfounded`: the procedures of a fleet that has no catalogue yet
-/// - `Healing`, `Leadership`: members and leaders that move by themselves
+/// - `Healing`, `Leadership`: the replacement of dead and lost members, and automatic leadership transfers
 /// - `Readiness`: whether this node does its part
-/// - `Servers`: the servers of this node, recovered, stopped or lost
+/// - `Servers`: the servers of this node, recovered, stopped or damaged
 /// - `Clusters`, `Membership`: clusters that are created and deleted, and their members
 /// - `Consensus`: between a server's Raft core (`FlotillaConsensus`) and the rest of the node
 /// - `Commands`, `Queries`, `Clients`: what clients send
@@ -134,7 +134,7 @@ public final class Kernel {
     var unrecordedServers: [HostedServer] = []
     var deadlines = DeadlineHeap()
     var budget = TurnBudget()
-    var loopUse = LoopUse()
+    var eventLoopLoad = EventLoopLoad()
     var prefetcher = Prefetcher()
     /// When periodic checks are due.
     var nextHousekeeping: Instant
@@ -174,7 +174,7 @@ public final class Kernel {
     /// What clients with certificates may do; `nil` if that is everything.
     var access: AccessRules?
     /// What the access file did not allow.
-    var forbidden = LineLimit()
+    var forbidden = LogRateLimiter()
     var auditTrail = AuditTrail()
     /// All other nodes that are known. Several may have one name: a node with an empty disk gets a new identity.
     var peers: [Peer] = []
@@ -212,8 +212,8 @@ public final class Kernel {
 
     // MARK: Healing
 
-    var fleetWatch: FleetWatch
-    var reconciler = Reconciler()
+    var deadNodeDetector: DeadNodeDetector
+    var healingThrottle = HealingThrottle()
     var straySchedule = StraySchedule()
     var readiness = Readiness()
     /// Requests that wait until this node is ready, each with its store.
@@ -305,7 +305,7 @@ public final class Kernel {
 
     // MARK: Archives
 
-    var snapshotNews: SnapshotNews
+    var recentSnapshots: RecentSnapshots
     /// Stands for the leader while a server takes in archived entries. No server has this identity.
     let restoreSource: ServerUID
 
@@ -344,7 +344,7 @@ public final class Kernel {
         approvals = ApprovalBook(recovered, isManual: configuration.machineUpgrade == .manual, registry)
         random = SplitMix64(seed: seed)
         var own = SplitMix64(seed: ~seed)
-        snapshotNews = SnapshotNews(start: own.next())
+        recentSnapshots = RecentSnapshots(start: own.next())
         restoreSource = ServerUID.random(using: &own)
         self.now = now
         ownClock = WallClock(wallClock, at: now)
@@ -363,8 +363,9 @@ public final class Kernel {
         startedAt = now
         registrar = Registrar(incarnation: identity.incarnation, now: now)
         nextCensus = now
-        fleetWatch = FleetWatch(stableAfter: configuration.stableAfter, deadAfter: configuration.replaceAfter)
-        fleetWatch.cameUp(identity.id, at: now)
+        deadNodeDetector = DeadNodeDetector(
+            stableAfter: configuration.stableAfter, deadAfter: configuration.replaceAfter)
+        deadNodeDetector.cameUp(identity.id, at: now)
         recoverRoster(of: recovered)
         for seed in seeds where seed.name != identity.name {
             let peer = findOrAddPeer(named: seed.name, at: seed.address)

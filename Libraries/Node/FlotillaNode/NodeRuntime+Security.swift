@@ -19,7 +19,7 @@ final class NodeSecurity {
     /// The connections that nobody knows yet.
     let handshakes: HandshakeQueue
     /// Connections from others that have failed before it was known who is there.
-    var failures = LineLimit()
+    var failures = LogRateLimiter()
     /// Who has connections without encryption, as far as the log has named them: hosts, and nodes that were dialled.
     private var plainPlaces: Set<String> = []
 

@@ -42,7 +42,7 @@ struct ReadinessTests {
                     && names.allSatisfy { fleet.voters(of: $0) == [1, 2, 3] })
         }
         try fleet.create("f")
-        #expect(fleet[1].kernel.roster.fleets == fleets && fleet[1].kernel.rosterBook.standing.latest.number == 1)
+        #expect(fleet[1].kernel.roster.fleets == fleets && fleet[1].kernel.rosterBook.summary.latest.number == 1)
     }
 
     @Test func `is not an empty one in a fleet that has lost its majority`() throws {

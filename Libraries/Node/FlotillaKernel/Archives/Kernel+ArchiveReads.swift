@@ -38,23 +38,23 @@ extension Kernel {
 
     /// If no snapshot was taken since then, the client waits for the next.
     private func announceSnapshots(since number: UInt64, _ ticket: RequestTicket) {
-        let news = snapshotNews.since(number)
-        guard snapshotNews.waiters.count < Limits.announcedSnapshots else {
+        let news = recentSnapshots.since(number)
+        guard recentSnapshots.waiters.count < Limits.announcedSnapshots else {
             return respond(.error(FlotillaError(.busy, "too many requests wait for the next snapshot")), to: ticket)
         }
         guard news.snapshots.isEmpty, !news.isIncomplete else {
             return respond(.archive(.announced(news)), to: ticket)
         }
-        snapshotNews.waiters.add(ticket, for: ())
+        recentSnapshots.waiters.add(ticket, for: ())
     }
 
     func announce(_ file: SnapshotFile, of server: HostedServer) {
         guard !server.isCatalogue else { return }
         let name = SnapshotName(index: file.index, term: file.term)
-        let number = snapshotNews.number
-        snapshotNews.add(
+        let number = recentSnapshots.number
+        recentSnapshots.add(
             SnapshotAnnouncements.Snapshot(cluster: server.creation.clusterName, server: server.uid, name: name))
-        respond(.archive(.announced(snapshotNews.since(number))), to: snapshotNews.waiters.takeAll())
+        respond(.archive(.announced(recentSnapshots.since(number))), to: recentSnapshots.waiters.takeAll())
     }
 
     // MARK: Snapshots
@@ -109,8 +109,8 @@ extension Kernel {
 
     /// Releases the snapshots that clients have stopped reading, and responds to clients that have waited long enough.
     func checkArchiveReads() {
-        let expired = snapshotNews.waiters.takeExpired(at: now)
-        respond(.archive(.announced(snapshotNews.since(snapshotNews.number))), to: expired)
+        let expired = recentSnapshots.waiters.takeExpired(at: now)
+        respond(.archive(.announced(recentSnapshots.since(recentSnapshots.number))), to: expired)
         for server in trackedServers where !server.isDeleted {
             if !server.logWaiters.isEmpty { answerLogWaiters(of: server) }
             guard server.log.clients.areReadingSnapshots else { continue }

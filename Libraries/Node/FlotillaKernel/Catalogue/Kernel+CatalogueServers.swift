@@ -9,7 +9,7 @@ import NIOCore
 /// The servers of the catalogue on this node. They are ordinary servers, which clients neither see nor reach.
 extension Kernel {
     /// This node's server of the catalogue in force.
-    package var catalogueServer: HostedServer? { rosterBook.standing.catalogue.flatMap { servers[$0] } }
+    package var catalogueServer: HostedServer? { rosterBook.summary.catalogue.flatMap { servers[$0] } }
 
     func refusalOfCatalogue(_ place: RequestPlace) -> FlotillaError? {
         cluster(of: place)?.isCatalogue == true ? FlotillaError(.refused, "only nodes use the catalogue of names") : nil
@@ -49,7 +49,7 @@ extension Kernel {
 
     /// Deletes the servers of earlier catalogues, and lost or removed ones. They are kept while a census may need them.
     func tidyCatalogues() {
-        guard let current = rosterBook.standing.catalogue, registrar.target?.catalogue == current, rosterBook.isSaved
+        guard let current = rosterBook.summary.catalogue, registrar.target?.catalogue == current, rosterBook.isSaved
         else { return }
         for server in servers.catalogues where server.clusterID != current || server.core.isRemoved {
             if !hasUncancellableJob(server) { delete(server) }

@@ -14,15 +14,15 @@ extension Kernel {
     func checkCensus() {
         answerCensus()
         if let census { return advance(census) }
-        guard configuration.keepsCatalogue, rosterBook.standing.electorate.first == identity.id,
+        guard configuration.keepsCatalogue, rosterBook.summary.electorate.first == identity.id,
             let reason = reasonForCensus
         else { return }
         // A catalogue gets the time for an election once all its nodes are back.
         guard obstacleToCensus == nil else {
-            return nextCensus = now + (rosterBook.standing.catalogue == nil ? .zero : cataloguePatience * 2)
+            return nextCensus = now + (rosterBook.summary.catalogue == nil ? .zero : cataloguePatience * 2)
         }
         guard nextCensus <= now else { return }
-        let standing = rosterBook.standing
+        let standing = rosterBook.summary
         let ballot = Ballot(
             number: min(standing.latest.number + 1, Limits.position), catalogue: .random(using: &random))
         census = Census(ballot, electorate: standing.electorate, fleets: standing.fleets, now: now)
@@ -34,21 +34,21 @@ extension Kernel {
 
     private var reasonForCensus: String? {
         guard FormatRules(ownRow.level).allowsCensus else { return nil }
-        if rosterBook.standing.catalogue != nil {
+        if rosterBook.summary.catalogue != nil {
             return registrar.timeWithoutLeader(at: now) >= cataloguePatience * 3 ? "the catalogue has no leader" : nil
         }
         if founding.usesCatalogue { return "two fleets have met, or the last census was interrupted" }
         // A lone private store founds nothing, so that it can join another fleet while a node of that is down.
         let isInUse =
-            rosterBook.standing.electorate.count > 1
+            rosterBook.summary.electorate.count > 1
             ? roster.nodes.contains(where: \.isUsed) : servers.contains { $0.core.configuration.intent != nil }
         return isInUse ? "the fleet has no catalogue yet" : nil
     }
 
     /// Why not all nodes can take part in a census now.
     var obstacleToCensus: String? {
-        let rows = rosterBook.standing.electorate.compactMap { roster[$0] }
-        let silent = rows.filter { !fleetWatch.isUp($0.id) }
+        let rows = rosterBook.summary.electorate.compactMap { roster[$0] }
+        let silent = rows.filter { !deadNodeDetector.isUp($0.id) }
         guard silent.isEmpty else {
             return """
                 these nodes are unreachable: \(list(silent)). Start them, or declare which have failed permanently \
@@ -59,21 +59,21 @@ extension Kernel {
             return "node \(row.name) lacks format level \(FormatRules.levelForCensus)"
         }
         if Set(rows.map(\.name)).count < rows.count { return "two nodes have the same name" }
-        let other = rows.first { fleetWatch[$0.id]?.electorate != rosterBook.standing.electorateHash }
+        let other = rows.first { deadNodeDetector[$0.id]?.electorate != rosterBook.summary.electorateHash }
         return other.map { "node \($0.name) knows other nodes than \(identity.name)" }
     }
 
     func receive(_ page: CensusPage, of ballot: Ballot, from node: NodeID) {
         guard census?.ballot == ballot else { return }
         if let next = census?.take(page, from: node, at: now) {
-            send(.censusQuery(ballot, electorate: rosterBook.standing.electorateHash, page: next), to: node)
+            send(.censusQuery(ballot, electorate: rosterBook.summary.electorateHash, page: next), to: node)
         } else if let census {
             advance(census)
         }
     }
 
     private func advance(_ census: Census) {
-        let standing = rosterBook.standing
+        let standing = rosterBook.summary
         if let obstacle = obstacleToCensus { return fail(census, obstacle) }
         guard standing.electorate == census.electorate, standing.fleets == census.fleets,
             standing.latest <= census.ballot
@@ -103,7 +103,7 @@ extension Kernel {
             on: rows.filter { $0.mark == .active }.map(\.name),
             zones: Dictionary(rows.map { ($0.name, $0.zone ?? "") }, uniquingKeysWith: min))
         updatePlanner()
-        let size = reconciler.planner.catalogueSize()
+        let size = healingThrottle.planner.catalogueSize()
         var nodes = [identity.name]
         while nodes.count < size, let next = placement.place(name, besides: nodes) { nodes.append(next) }
         var initial = ClusterConfiguration(

@@ -9,7 +9,7 @@ import NIOCore
 /// was granted belongs to a server that it reports.
 extension Kernel {
     func takePart(in ballot: Ballot, of electorate: UInt64, page: UInt32, for coordinator: NodeID) {
-        guard ballot >= rosterBook.standing.latest, electorate == rosterBook.standing.electorateHash,
+        guard ballot >= rosterBook.summary.latest, electorate == rosterBook.summary.electorateHash,
             FormatRules(ownRow.level).allowsCensus
         else { return }
         guard page == 0 else { return sendCensusPage(page, of: ballot) }
@@ -20,7 +20,7 @@ extension Kernel {
     /// Sends the first page once the promise is on disk, and the copies of earlier catalogues are read.
     func answerCensus() {
         guard let answer = censusAnswer else { return }
-        guard answer.ballot == rosterBook.standing.latest else { return censusAnswer = nil }
+        guard answer.ballot == rosterBook.summary.latest else { return censusAnswer = nil }
         guard !answer.isTaken, rosterBook.isSaved else { return }
         let copies = servers.catalogues.filter { !$0.isApplyStalled && $0.nextReplacementRequest == nil }
         guard copies.allSatisfy({ $0.hasMachine && $0.applied >= $0.core.commitIndex }) else { return }

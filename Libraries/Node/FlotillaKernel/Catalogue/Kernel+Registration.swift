@@ -49,7 +49,8 @@ extension Kernel {
     }
 
     private func aimRegistrar() {
-        guard let catalogue = rosterBook.standing.catalogue, let (node, term) = fleetWatch.leader(of: catalogue) else {
+        guard let catalogue = rosterBook.summary.catalogue, let (node, term) = deadNodeDetector.leader(of: catalogue)
+        else {
             return registrar.aim(at: nil, now: now)
         }
         let connection = peersByID[node]?.counters.connections ?? 0

@@ -14,7 +14,7 @@ extension Kernel {
     ///   machine.
     func createServer(_ request: PeerMessage.StartServer) throws(FlotillaError) -> HostedServer {
         let member = try memberHere(of: request)
-        guard !request.name.isCatalogue || request.cluster == rosterBook.standing.latest.catalogue else {
+        guard !request.name.isCatalogue || request.cluster == rosterBook.summary.latest.catalogue else {
             throw FlotillaError(.busy, "node \(identity.name) knows of another census")
         }
         if let end = deletions.end(of: request.cluster) {

@@ -48,7 +48,7 @@ extension Kernel {
         if !effects.list.isEmpty { effects = due(effects, of: server, areSkipped: first <= effectsSkippedThrough) }
         applyMark.end(server.uid, through: server.applied)
         if let joined, server.applied >= joined { server.monitors.isMember = true }
-        server.commitClock.applied(through: server.applied, at: now, into: &commitLatency)
+        server.commitLatencyTimer.applied(through: server.applied, at: now, into: &commitLatency)
         if !server.isPlain || !effects.list.isEmpty { followUp(effects, of: server) }
         if isCompared, server.failure == nil { compare(server) }
         if let plan = room.capacity.plan { haltIfTooLarge(server, plan) }

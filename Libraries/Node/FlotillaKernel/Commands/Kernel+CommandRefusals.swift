@@ -5,7 +5,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Why commands are refused, and the frames that say so.
+/// Rejects commands because of the server's role or state, and writes the rejection frames. For backpressure, see
+/// `Kernel+FullDiskAndMemoryRefusals`.
 extension Kernel {
     /// Why a server can't append anything for clients, whether there is room or not; `nil` if it can.
     func refusalOfEntries(by server: HostedServer) -> FlotillaError? {
@@ -58,25 +59,6 @@ extension Kernel {
     private func mayBeServedByOthers(_ server: HostedServer) -> Bool {
         server.isFailureLocal && !server.handover.isExhausted(.cannotServe)
             && server.core.configuration.voters.count > 1
-    }
-
-    func refusalForRoom(by server: HostedServer, on link: Link, count: Int, bytes: Int) -> FlotillaError? {
-        if link.openCommands + count > Limits.openCommandsPerConnection {
-            return FlotillaError(
-                .busy, "more than \(Limits.openCommandsPerConnection) commands are open on this connection")
-        }
-        if link.openCommandBytes + bytes > Limits.openCommandBytesPerConnection, link.openCommands > 0 {
-            return FlotillaError(
-                .busy, "more than \(Limits.openCommandBytesPerConnection) bytes are open on this connection")
-        }
-        if let refusal = refusalForMemory(of: bytes, by: server) { return refusal }
-        if walStatus.limitReached {
-            return FlotillaError(.busy, "wal-max-total-bytes is reached on \(identity.name)")
-        }
-        if walStatus.diskFull {
-            return FlotillaError(.busy, "the disk of the write-ahead log is full on \(identity.name)")
-        }
-        return isAnyPeerFull ? refusalForFullMembers(of: server) : nil
     }
 
     func notLeader(_ server: HostedServer) -> FlotillaError {

@@ -105,7 +105,7 @@ extension Kernel {
                 preconditionFailure("\(server.creation.id) took \(taken) commands but does not lead")
             }
             server.counters.commands += UInt64(taken)
-            server.commitClock.appended(through: first + (taken - 1), count: taken, at: now)
+            server.commitLatencyTimer.appended(through: first + (taken - 1), count: taken, at: now)
             server.counters.commandBytes += UInt64(position)
             if intake.refused.isEmpty { room.gate.charge(position) }
         }

@@ -19,7 +19,7 @@ struct FoundingState {
     init(waitingFor delay: Duration, now: Instant) { wait = NodeAdmission.Founding(after: delay, now: now) }
 
     /// Called by `RosterBook` after each change of a row.
-    mutating func update(from standing: FleetStanding) { fleets = standing.fleets }
+    mutating func update(from standing: RosterSummary) { fleets = standing.fleets }
 
     /// Whether the fleet has an ID. To decide on behaviour, use or add a named rule below.
     var isFounded: Bool { !fleets.isEmpty }

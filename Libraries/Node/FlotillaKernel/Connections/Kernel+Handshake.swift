@@ -7,7 +7,7 @@ import NIOCore
 ///
 /// 1. The side that connects sends a hello, and the other side answers with a welcome. Each frame lists the features
 ///    of its sender. The receiver stores the list in `Link.features`, and uses only the listed features.
-/// 2. Nodes that keep a roster exchange their rosters (`Kernel+Introduction.swift`).
+/// 2. Nodes that keep a roster exchange their rosters (`Kernel+RosterHandshake.swift`).
 /// 3. Between nodes, `finishHandshake` puts the connection into use.
 extension Kernel {
     // MARK: Hello

@@ -29,7 +29,7 @@ extension Kernel {
 
     func receive(_ message: HealingMessage, from node: NodeID) {
         switch message {
-        case .report(let report): fleetWatch.record(report, from: node, at: now)
+        case .report(let report): deadNodeDetector.record(report, from: node, at: now)
         case .chosenLeader(let uid, let term): if let server = servers[uid] { choose(server, for: term) }
         case .strays(let strays): if let peer = peersByID[node], peer.isUp { receive(strays, from: peer) }
         case .starved(let report): if let peer = peersByID[node], peer.isUp { receive(report, from: peer) }

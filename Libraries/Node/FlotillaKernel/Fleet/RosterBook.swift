@@ -13,7 +13,7 @@ struct RosterBook {
     }
 
     private(set) var roster: Roster
-    private(set) var standing: FleetStanding
+    private(set) var summary: RosterSummary
     /// Invariant: has the fleet IDs of `standing`.
     var founding: FoundingState
     /// Counts the changes.
@@ -31,9 +31,9 @@ struct RosterBook {
 
     init(_ roster: Roster, founding: FoundingState) {
         self.roster = roster
-        standing = FleetStanding(roster)
+        summary = RosterSummary(roster)
         self.founding = founding
-        self.founding.update(from: standing)
+        self.founding.update(from: summary)
         news = Roster()
     }
 
@@ -45,8 +45,8 @@ struct RosterBook {
     /// - Returns: the row if that has changed it.
     mutating func merge(_ node: Roster.Node) -> Roster.Node? {
         guard let changed = roster.merge(node) else { return nil }
-        standing = FleetStanding(roster)
-        founding.update(from: standing)
+        summary = RosterSummary(roster)
+        founding.update(from: summary)
         version += 1
         announce()
         news?.merge(changed)

@@ -84,7 +84,7 @@ extension Kernel {
         let member = Member(
             id: id, uid: known?.uid ?? .random(using: &random), nodeID: nodeID, address: address, role: first)
         let index = try change(.add(member), by: leader, amend: amend)
-        if known == nil { leader.tenure?.beginCopy(to: member.uid, mayUseReserve: mayUseReserve, at: now) }
+        if known == nil { leader.healingState?.beginCopy(to: member.uid, mayUseReserve: mayUseReserve, at: now) }
         // The request must reach the node before the first entries do.
         if known == nil, let peer = peersByID[nodeID], peer.isUp { invite(member.uid, of: leader, on: peer) }
         return (member.uid, index)
@@ -324,7 +324,7 @@ extension Kernel {
         joining.history = History(of: server.core).id
         if !member.isVoter {
             joining.size = size(of: server)
-            joining.mayUseReserve = server.tenure?.mayUseReserve(uid) ?? true
+            joining.mayUseReserve = server.healingState?.mayUseReserve(uid) ?? true
         }
         return startRequest(for: server.creation, joining: joining)
     }

@@ -137,7 +137,7 @@ extension Kernel {
     /// members later.
     private func proposeNodes(for name: ClusterName, size: Int, silent: [Roster.Node]) -> ([NodeName], upCount: Int) {
         var (up, tight, zones): (Set<NodeName>, Set<NodeName>, [NodeName: String]) = ([], [], [:])
-        let deaths = fleetWatch.deaths(at: now)
+        let deaths = deadNodeDetector.deaths(at: now)
         for row in roster.nodes {
             let isSilent = silent.contains(row)
             // A start waits for the format level of a node that is up. Without that level it could not record its size.
@@ -163,13 +163,15 @@ extension Kernel {
     private func respond(_ found: ClusterSearch, to ticket: RequestTicket) {
         var search = found
         search.isFromBlankNode = isBlank
-        search.fleets = rosterBook.standing.fleets
+        search.fleets = rosterBook.summary.fleets
         respond(.fleet(.search(search)), to: ticket)
     }
 
     /// Silent nodes, for an error.
     func list(_ silent: [Roster.Node]) -> String {
-        silent.map { "\($0.name) (\(isUp($0.name) && !fleetWatch.isUp($0.id) ? "its earlier disk" : "\($0.address)"))" }
-            .sorted().joined(separator: ", ")
+        silent.map {
+            "\($0.name) (\(isUp($0.name) && !deadNodeDetector.isUp($0.id) ? "its earlier disk" : "\($0.address)"))"
+        }
+        .sorted().joined(separator: ", ")
     }
 }

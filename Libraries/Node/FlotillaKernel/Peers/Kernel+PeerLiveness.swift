@@ -16,7 +16,7 @@ extension Kernel {
         peer.wasTried = true
         peer.dialFailures = 0
         peer.counters.connections += 1
-        peer.detector.forgive(at: now)
+        peer.suspicionTimer.forgive(at: now)
         peer.lastAnswer = now
         // The ping goes first, since it has the time of this node's clock. A leader there that is elected by the votes
         // that follow needs it.
@@ -109,7 +109,7 @@ extension Kernel {
     private func becameUp(_ peer: Peer) {
         guard !peer.isUp else { return }
         peer.isUp = true
-        if let id = peer.id { fleetWatch.cameUp(id, at: now) }
+        if let id = peer.id { deadNodeDetector.cameUp(id, at: now) }
         shutOutUntil = nil
         sendReport(to: peer)
         // Its disk is there, whatever an operator has said.
@@ -134,7 +134,7 @@ extension Kernel {
     private func wentDown(_ peer: Peer, reason: String) {
         guard peer.isUp else { return }
         peer.isUp = false
-        if let id = peer.id { fleetWatch.wentDown(id, at: now) }
+        if let id = peer.id { deadNodeDetector.wentDown(id, at: now) }
         peer.namesakes.removeAll()
         output.events.append(.peerDown(peer.name, reason: reason))
         notifyMonitors(ofNode: peer.name)
@@ -156,7 +156,7 @@ extension Kernel {
 
     /// A frame, or a part of one, has come from a node. Any byte is a sign of life.
     func noteSignOfLife(of peer: Peer, _ type: FrameType?, on link: Link, isWhole: Bool) {
-        peer.detector.heard(at: now, isRegular: isWhole && type == .pong)
+        peer.suspicionTimer.heard(at: now, isRegular: isWhole && type == .pong)
         switch type {
         // A ping may wait for long behind many entries. The acknowledgements of those are answers as well.
         case .pong, .appendReply, .voteReply, .readRoundReply, .readIndexReply: peer.lastAnswer = now
@@ -182,7 +182,7 @@ extension Kernel {
             if wasStopped, peer.missedSince != nil { peer.missedSince = now }
             guard let link = peer.link else { continue }
             if wasStopped {
-                peer.detector.forgive(at: now)
+                peer.suspicionTimer.forgive(at: now)
                 peer.lastAnswer = now
             }
             suspectIfSilent(peer)
@@ -191,7 +191,7 @@ extension Kernel {
                 connectionClosed(link, of: peer, reason: "the other side has another")
                 continue
             }
-            if !peer.isUp, peer.detector.isHopeless(at: now) {
+            if !peer.isUp, peer.suspicionTimer.isHopeless(at: now) {
                 drop(link, of: peer, reason: "silent")
                 peer.nextDial = min(peer.nextDial, now)
                 continue
@@ -204,15 +204,16 @@ extension Kernel {
     /// Whether a node answers nothing that is sent over the connection in use, though it sends over another one. The
     /// first has broken there, and this side did not notice.
     private func usesOtherConnection(_ peer: Peer) -> Bool {
-        !peer.isUp && !peer.isLeaving && !peer.standby.isEmpty && !answers(peer) && !peer.detector.suspects(at: now)
+        !peer.isUp && !peer.isLeaving && !peer.standby.isEmpty && !answers(peer)
+            && !peer.suspicionTimer.suspects(at: now)
     }
 
     private func suspectIfSilent(_ peer: Peer) {
         guard peer.isUp else { return }
-        let isSilent = peer.detector.suspects(at: now)
+        let isSilent = peer.suspicionTimer.suspects(at: now)
         guard isSilent || !answers(peer) else { return }
         peer.counters.suspicions += 1
-        let limit = peer.detector.limit / 1_000_000
+        let limit = peer.suspicionTimer.limit / 1_000_000
         wentDown(peer, reason: isSilent ? "silent for more than \(limit) ms" : "it does not answer")
     }
 

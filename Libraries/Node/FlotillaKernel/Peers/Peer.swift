@@ -37,7 +37,7 @@ final class Peer {
     var isUp = false
     /// Whether the node has said that it is stopping. Only a new connection resets this.
     var isLeaving = false
-    var detector: FailureDetector
+    var suspicionTimer: SuspicionTimer
     /// When the node last answered something that this one has sent. A node that sends, but never answers, does not
     /// receive.
     var lastAnswer: Instant
@@ -48,7 +48,7 @@ final class Peer {
     // MARK: Bulk data
 
     var window: SendWindow
-    var fetches = FetchTurns()
+    var fetches = FollowerReadLimiter()
     var repairReplies = RepairReplies()
 
     // MARK: Dialling
@@ -138,7 +138,7 @@ final class Peer {
     init(name: NodeName, address: NodeAddress, configuration: KernelConfiguration, now: Instant) {
         self.name = name
         self.address = address
-        detector = FailureDetector(
+        suspicionTimer = SuspicionTimer(
             floor: configuration.suspicionFloor, ceiling: configuration.suspicionCeiling,
             interval: configuration.pingInterval, now: now)
         window = SendWindow(limit: configuration.sendWindowBytes)

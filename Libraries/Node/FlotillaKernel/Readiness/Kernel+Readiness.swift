@@ -87,7 +87,7 @@ extension Kernel {
             return "it is switching to format level \(fleetLevel)"
         }
         // The settings may still name hosts that were replaced under new names.
-        let deaths = founding.ignoresDeadPeers ? fleetWatch.deaths(at: now) : FleetWatch.Deaths()
+        let deaths = founding.ignoresDeadPeers ? deadNodeDetector.deaths(at: now) : DeadNodeDetector.Deaths()
         let expected = Set(configuredPeers).filter { name in
             !wasMet(name)
                 || roster.currentDisk(of: name).map { $0.mark.mayHaveServers && !deaths.isDead($0.id) } == true

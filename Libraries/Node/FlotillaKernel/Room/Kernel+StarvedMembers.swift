@@ -92,8 +92,8 @@ extension Kernel {
         let leader = StarvedMembers.Leader(
             size: size(of: server), applied: server.applied,
             snapshot: min(server.log.floorIndex, server.log.reclaiming.tailLimit))
-        let wasLogged = server.tenure?.starved.isFreeingSpace(on: member.nodeID, at: now) == true
-        switch server.tenure?.starved.step(for: report, from: member.nodeID, leader: leader, at: now) {
+        let wasLogged = server.healingState?.starved.isFreeingSpace(on: member.nodeID, at: now) == true
+        switch server.healingState?.starved.step(for: report, from: member.nodeID, leader: leader, at: now) {
         case .wait, nil: break
         case .takeSnapshot: if !server.log.work.isWritingSnapshot { logs.reclaim(server, through: server.applied) }
         case .replace:

@@ -23,8 +23,8 @@ extension Kernel {
             let slices = server.log.segments.slices(from: next, through: server.table.firstIndex.previous)
             guard let first = slices.first else { continue }
             server.segmentReads.beginFetch(in: server.core.logEpoch)
-            peer.fetches.hold(FetchTurns.readBytes, next: next, by: flow, at: now)
-            start(.read(slices, maxBytes: FetchTurns.readBytes), of: server.uid, .fetch(first.firstEntry))
+            peer.fetches.hold(FollowerReadLimiter.readBytes, next: next, by: flow, at: now)
+            start(.read(slices, maxBytes: FollowerReadLimiter.readBytes), of: server.uid, .fetch(first.firstEntry))
         }
     }
 

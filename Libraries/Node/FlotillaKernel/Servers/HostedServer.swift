@@ -18,7 +18,7 @@ package final class HostedServer {
     let slot: Int
     package let uid: ServerUID
     let clusterID: ClusterID
-    /// Whether it only takes, replicates and applies commands (see `Kernel+PlainServers.swift`). Whatever may give it
+    /// Whether it only takes, replicates and applies commands (see `Kernel+FastPath.swift`). Whatever may give it
     /// other work clears this.
     var isPlain = false
     /// Whether it belongs to the fleet's catalogue of names, and not to a user's cluster.
@@ -62,7 +62,7 @@ package final class HostedServer {
     /// Commands whose entries are not applied yet.
     var pending = PendingReplies()
     /// When commands came that are not applied yet, to measure their latency.
-    var commitClock = CommitClock()
+    var commitLatencyTimer = CommitLatencyTimer()
     var pace = ApplyPace()
     /// Why the machine has halted; it applies nothing more then.
     package internal(set) var failure: MachineFailure? { didSet { isPlain = false } }
@@ -115,7 +115,7 @@ package final class HostedServer {
     @Indirect var heldBack: HeldBack? { didSet { isPlain = false } }
     var handover = Handover()
     /// What it remembers of the term that it leads, or is chosen to lead.
-    @Indirect var tenure: Tenure?
+    @Indirect var healingState: LeaderHealingState?
     /// The registrar's epoch in which it has last registered its cluster.
     var registeredEpoch = 0
 
@@ -260,7 +260,7 @@ package final class HostedServer {
     /// Releases memory that only a busy server needs. A node has many servers, and few of them are busy.
     func releaseSpareMemory() {
         pending.releaseSpareMemory()
-        commitClock.releaseSpareMemory()
+        commitLatencyTimer.releaseSpareMemory()
     }
 
     /// The name of a member by its storage identity.

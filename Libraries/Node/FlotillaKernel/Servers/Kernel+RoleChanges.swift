@@ -10,7 +10,7 @@ extension Kernel {
         switch role {
         case .preCandidate: server.counters.preVotes += 1
         case .candidate: server.counters.elections += 1
-        case .leader: beginTenure(of: server, in: server.core.term)
+        case .leader: beginHealingState(of: server, in: server.core.term)
         case .follower: break
         }
         // An answer about the name counts only in the campaign that has asked.
@@ -21,7 +21,7 @@ extension Kernel {
             let reason = "\(server.creation.id) lost leadership before the state machine replied"
             rejectLateReplies(of: server, FlotillaError(.outcomeUnknown, reason))
             server.sessions.beginTerm()
-            server.commitClock.reset()
+            server.commitLatencyTimer.reset()
         }
         queueRole(MachineRole(role), of: server)
         updateDigests(of: server)

@@ -9,7 +9,7 @@ package struct ServerCounters {
     var appendsReceived: UInt64 = 0
     var entriesReceived: UInt64 = 0
     package var entriesApplied: UInt64 = 0
-    /// The time of its steps on the event loop. `LoopUse` reports it.
+    /// The time of its steps on the event loop. `EventLoopLoad` reports it.
     var loopNanoseconds: UInt64 = 0
 
     var rejectedCommands: UInt64 = 0

@@ -15,7 +15,7 @@ extension Kernel {
         case .accepted: trackTimeouts(of: server)
         case .unavailable(let reply): send(.snapshotPart(reply), to: peer)
         case .memberLacksSpace:
-            if server.tenure?.starved.isFreeingSpace(on: node, at: now) == true { return }
+            if server.healingState?.starved.isFreeingSpace(on: node, at: now) == true { return }
             let reason = Eligibility.Obstacle.lacks(.disk).reason(on: peer.name)
             copyWasRefused(to: request.address.sender, of: server, reason: reason, hasBegun: true)
         }

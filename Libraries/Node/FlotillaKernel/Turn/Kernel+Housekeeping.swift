@@ -14,7 +14,7 @@ extension Kernel {
         let pause = now - nextHousekeeping
         let wasStopped = pause > .milliseconds(400)
         nextHousekeeping = now + Self.interval
-        loopUse.note(delay: pause, at: now, servers: servers)
+        eventLoopLoad.note(delay: pause, at: now, servers: servers)
         checkDisk(wasStopped: wasStopped)
         checkCapacity()
         updateRoom()

@@ -1,0 +1,209 @@
+import FlotillaWire
+
+/// Decides whether a cluster is under-replicated, and which member to replace, add or remove next. The decision is a
+/// pure function of the cluster and of the fleet's nodes.
+///
+/// Healing terminates, because each completed step lowers the first of these values that the step changes: the number
+/// of dead members, the distance from the target size, the crowding of zones, the rank of the leader. Free capacity
+/// only selects among target nodes, and never evicts a member.
+package struct HealingPlanner: Equatable, Sendable {
+    private let nodes: [NodeID: Node]
+    private let deaths: DeadNodeDetector.Deaths
+    /// The disk that is up under each name.
+    private let disksUp: [NodeName: NodeID]
+
+    package init(_ nodes: [NodeID: Node] = [:], deaths: DeadNodeDetector.Deaths = DeadNodeDetector.Deaths()) {
+        self.nodes = nodes
+        self.deaths = deaths
+        disksUp = Dictionary(nodes.filter { $1.health > .down }.map { ($1.name, $0) }, uniquingKeysWith: max)
+    }
+
+    // MARK: Shortage
+
+    /// How many voters are left of a leader's configuration; `nil` unless that is fewer than the cluster should have.
+    package func votersIfShort(_ members: ClusterConfiguration) -> Int? {
+        guard let wanted = members.intent?.voters else { return nil }
+        let left = members.voters.filter { isLost($0, of: members) }.reduce(members) { $0.removing($1.uid) }.seats
+        return left < wanted ? left : nil
+    }
+
+    /// Whether a member's node is dead, or has returned with a disk that replaces the member's disk.
+    private func isLost(_ member: Member, of members: ClusterConfiguration) -> Bool {
+        deaths.isDead(member.nodeID, for: members)
+            || nodes[member.nodeID]?.isReplaced == true && otherDisk(of: member) != nil
+    }
+
+    private func otherDisk(of member: Member) -> NodeID? {
+        disksUp[member.id.node].flatMap { $0 == member.nodeID ? nil : $0 }
+    }
+
+    // MARK: Members
+
+    package func decide(for cluster: Cluster) -> Decision {
+        let configuration = cluster.configuration
+        if let move = configuration.move, let old = configuration.member(move.old),
+            let new = configuration.member(move.new)
+        {
+            return cluster.stalled[new.uid].map { .take(.remove(new), reason: $0) }
+                ?? .wait(reason: "\(old.id) is being moved")
+        }
+        for member in configuration.members {
+            guard let reason = cluster.stalled[member.uid] else { continue }
+            return configuration.isManaged ? .take(.remove(member), reason: reason) : .blocked(reason: reason)
+        }
+        let leaving = configuration.members.filter { isLost($0, of: configuration) || isRetired($0, of: cluster) }
+        let evacuations = leaving.map { evacuate($0, of: cluster) }
+        var decisions = evacuations.map(\.decision)
+        let resizing = resize(cluster)
+        switch resizing.step {
+        // A lost member that the cluster no longer needs is not worth a copy.
+        case .remove(let member)? where isLost(member, of: configuration): return resizing
+        // Growth would take the node that the lost member needs, and enlarge the quorum without making it safer.
+        case .add? where evacuations.contains(where: \.awaitsTarget): break
+        default: decisions.append(resizing)
+        }
+        decisions = (decisions + [waitForLearners(of: cluster)]).filter { $0 != .rest }
+        return decisions.first { $0.step != nil } ?? decisions.first(where: \.isBlocked) ?? decisions.first
+            ?? spread(cluster)
+    }
+
+    /// Operators move the members of a retired node, but they can't see the catalogue.
+    private func isRetired(_ member: Member, of cluster: Cluster) -> Bool {
+        cluster.name.isCatalogue && nodes[member.nodeID]?.isRetired == true
+    }
+
+    private func evacuate(_ member: Member, of cluster: Cluster) -> (decision: Decision, awaitsTarget: Bool) {
+        guard !isRetired(member, of: cluster) else { return (retire(member, of: cluster), false) }
+        let node = member.id.node
+        var reason = "node \(node) is dead"
+        // The member is rebuilt on the other disk of its node, unless that disk refuses it.
+        if let disk = otherDisk(of: member) {
+            guard nodes[member.nodeID]?.isReplaced == true else {
+                return (.blocked(reason: Eligibility.Obstacle.candidate.reason(on: node)), false)
+            }
+            let verdict = cluster.verdicts[disk]?.allowingReserve(mayUseReserve(toRebuild: member, of: cluster))
+            guard let obstacle = verdict?.obstacle else {
+                return (.blocked(reason: "\(member.id) is about to be rebuilt"), false)
+            }
+            reason = obstacle.reason(on: node)
+            if obstacle.isTransient, !deaths.isDead(member.nodeID, for: cluster.configuration) {
+                return (.blocked(reason: reason), false)
+            }
+        }
+        guard cluster.configuration.isManaged else {
+            return (.wait(reason: "\(reason), and the cluster is pinned (flotilla member move)"), false)
+        }
+        let all = targets(for: member, of: cluster)
+        let targets = all.gaining(0, over: member)
+        if let target = targets.bestForRepair { return (.take(.move(member, to: target), reason: reason), false) }
+        if let target = targets.best(.up) {
+            return (.blocked(reason: "\(reason), and node \(target) has not been up for long enough"), true)
+        }
+        if let refusals = targets.refusals { return (.blocked(reason: "\(reason), and \(refusals)"), false) }
+        let limit = all.best(.up) == nil ? "" : " without crowding a zone"
+        return (.wait(reason: "\(reason), and no stable node can take its member\(limit)"), false)
+    }
+
+    /// A member is not rebuilt in the reserve of its node if it can move to an equally placed node with capacity.
+    package func mayUseReserve(toRebuild member: Member, of cluster: Cluster) -> Bool {
+        !cluster.configuration.isManaged
+            || targets(for: member, of: cluster).gaining(0, over: member).best(.up, mayUseReserve: false) == nil
+    }
+
+    private func retire(_ member: Member, of cluster: Cluster) -> Decision {
+        let reason = "node \(member.id.node) is retired"
+        if let target = targets(for: member, of: cluster).best(.troubled) {
+            return .take(.move(member, to: target), reason: reason)
+        }
+        // A step that the leader refuses would keep `resize` from removing the absent voters first.
+        let others = cluster.configuration.removing(member.uid).voters
+        return 2 * others.count(where: { !cluster.absent.contains($0.uid) }) > others.count
+            ? .take(.remove(member), reason: reason) : .blocked(reason: "\(reason), and no node can take its member")
+    }
+
+    private func resize(_ cluster: Cluster) -> Decision {
+        let wanted = cluster.configuration.wantedVoters
+        let voters = cluster.configuration.members.filter { $0.role != .nonVoter && !isRetired($0, of: cluster) }
+        guard voters.count != wanted else { return .rest }
+        guard cluster.configuration.isManaged else {
+            return voters.count < wanted ? .wait(reason: "it is pinned (flotilla cluster resize)") : .rest
+        }
+        let reason = "its wanted size is \(wanted)"
+        let targets = PlacementTargets(for: cluster, apartFrom: voters.map(\.id.node), among: nodes)
+        guard voters.count > wanted else {
+            return targets.best(.troubled).map { .take(.add($0), reason: reason) } ?? targets.refusals.map(
+                Decision.blocked)
+                ?? .wait(reason: "no other node can take a member")
+        }
+        func dispensability(_ member: Member) -> (Int, Int, Int, UInt64) {
+            (
+                isLost(member, of: cluster.configuration) ? 2 : cluster.absent.contains(member.uid) ? 1 : 0,
+                member.isVoter ? 0 : 1, targets.neighbours(of: member.id.node),
+                Placement.rank(of: member.id.node, for: cluster.name)
+            )
+        }
+        return voters.max { dispensability($0) < dispensability($1) }.map { .take(.remove($0), reason: reason) }
+            ?? .rest
+    }
+
+    private func waitForLearners(of cluster: Cluster) -> Decision {
+        guard let learner = cluster.configuration.members.first(where: \.isPromotable) else { return .rest }
+        return .wait(reason: "\(learner.id) is \(cluster.absent.contains(learner.uid) ? "unreachable" : "catching up")")
+    }
+
+    /// A cluster that misses a member is left alone: a move would make it depend on one more node.
+    private func spread(_ cluster: Cluster) -> Decision {
+        guard cluster.configuration.isManaged, cluster.absent.isEmpty,
+            nodes.values.contains(where: { !$0.zone.isEmpty })
+        else { return .rest }
+        let members = cluster.configuration.members
+        var decision = Decision.rest
+        for member in members.filter({ $0.uid != cluster.leader }) + members.filter({ $0.uid == cluster.leader }) {
+            let targets = targets(for: member, of: cluster).gaining(1, over: member)
+            if let target = targets.best(.stable, mayUseReserve: false) {
+                return .take(.move(member, to: target), reason: "it shares its zone with another member")
+            }
+            if let refusals = targets.refusals { decision = .blocked(reason: "members share a zone, and \(refusals)") }
+        }
+        return decision
+    }
+
+    private func targets(for member: Member, of cluster: Cluster) -> PlacementTargets {
+        PlacementTargets(for: cluster, apartFrom: cluster.configuration.companions(of: member), among: nodes)
+    }
+
+    // MARK: Leaders
+
+    /// The voter that should lead in place of the leader; `nil` if that is the best one.
+    package func successor(in cluster: Cluster) -> Member? {
+        func rank(_ member: Member) -> (Willingness, UInt64) {
+            (nodes[member.nodeID]?.willingness ?? .willing, Placement.rank(of: member.id.node, for: cluster.name))
+        }
+        let able = cluster.configuration.voters.filter { member in
+            member.uid == cluster.leader
+                || nodes[member.nodeID]?.health == .stable && rank(member).0 != .drained
+                    && !cluster.absent.contains(member.uid) && !cluster.declining.contains(member.uid)
+        }
+        return able.min { rank($0) < rank($1) }.flatMap { $0.uid == cluster.leader ? nil : $0 }
+    }
+
+    // MARK: The catalogue
+
+    /// How many voters the catalogue should have: five, unless three survive the loss of any zone and five would not.
+    ///
+    /// Its voters count until they are dead, so that a restart does not change the size. Other nodes count while they are up.
+    package func catalogueSize(with members: ClusterConfiguration = ClusterConfiguration(members: [])) -> Int {
+        let living = Set(members.voters.filter { !deaths.isDead($0.nodeID, for: members) }.map(\.id.node))
+        let hosts = nodes.values.filter { $0.takesMembers && ($0.health > .down || living.contains($0.name)) }
+        let zones = Dictionary(grouping: hosts, by: \.zone).values.map(\.count)
+        let usable = zones.reduce(0) { $0 + (zones.count >= 3 ? min($1, 2) : $1) }
+        return usable >= 5 ? 5 : usable >= 2 ? 3 : 1
+    }
+}
+
+extension ClusterConfiguration {
+    /// The nodes of the members with which a member should share no zone. Voters and non-voters are spread separately.
+    fileprivate func companions(of member: Member) -> [NodeName] {
+        members.filter { $0.uid != member.uid && ($0.role == .nonVoter) == (member.role == .nonVoter) }.map(\.id.node)
+    }
+}

@@ -1,0 +1,75 @@
+import FlotillaWire
+
+/// The nodes that are up and could host a new member of a cluster. `HealingPlanner` chooses among these nodes.
+struct PlacementTargets {
+    /// How many refusals a reason lists.
+    private static let reasonsMax = 3
+
+    private let cluster: HealingPlanner.Cluster
+    private let companions: [NodeName]
+    private let zones: [NodeName: String]
+    private var nodes: [NodeID: HealingPlanner.Node]
+
+    /// - Parameter companions: the nodes with which the member should share no zone.
+    init(
+        for cluster: HealingPlanner.Cluster, apartFrom companions: [NodeName], among all: [NodeID: HealingPlanner.Node]
+    ) {
+        self.cluster = cluster
+        self.companions = companions
+        let members = cluster.configuration.members
+        let taken = Set(members.map(\.id.node))
+        nodes = all.filter { $0.value.health > .down && !$0.value.isRetired && !taken.contains($0.value.name) }
+        let known = nodes.values + members.compactMap { all[$0.nodeID] }
+        zones = Dictionary(known.map { ($0.name, $0.zone) }, uniquingKeysWith: min)
+    }
+
+    /// How many companions are in the zone of a node.
+    func neighbours(of node: NodeName) -> Int {
+        Placement(on: [], zones: zones).neighbours(of: node, among: companions)
+    }
+
+    /// Keeps the nodes whose zones have at least `gain` fewer companions than the zone of a member.
+    func gaining(_ gain: Int, over member: Member) -> PlacementTargets {
+        var rest = self
+        let limit = neighbours(of: member.id.node) - gain
+        rest.nodes = nodes.filter { neighbours(of: $0.value.name) <= limit }
+        return rest
+    }
+
+    /// The best eligible node that is at least so healthy.
+    func best(_ health: DeadNodeDetector.Health, mayUseReserve: Bool = true) -> NodeName? {
+        let eligible = nodes.filter { id, node in
+            node.takesMembers && node.health >= health && cluster.avoided[id] == nil
+                && cluster.verdicts[id]?.obstacle == nil
+        }
+        let tight = eligible.filter { cluster.verdicts[$0.key] ?? .fits != .fits }.map(\.value.name)
+        var placement = Placement(on: eligible.map(\.value.name), tight: Set(tight), zones: zones)
+            .without(mayUseReserve ? [] : tight)
+        return placement.place(cluster.name, besides: companions)
+    }
+
+    /// The best stable node. No reserve is used while an equally placed node with capacity is about to become stable.
+    var bestForRepair: NodeName? {
+        guard let stable = best(.stable) else { return nil }
+        guard stable != best(.stable, mayUseReserve: false), let coming = best(.up, mayUseReserve: false) else {
+            return stable
+        }
+        return neighbours(of: coming) <= neighbours(of: stable) ? nil : stable
+    }
+
+    /// Why nodes can't take the member without using a reserve; `nil` if no node has a reason.
+    var refusals: String? {
+        let refusing = nodes.filter { cluster.verdicts[$0.key] ?? .fits != .fits || cluster.avoided[$0.key] != nil }
+        let shown = refusing.sorted { ($0.value.name, $0.key) < ($1.value.name, $1.key) }.prefix(Self.reasonsMax)
+        let reasons = shown.compactMap { id, node in
+            switch cluster.verdicts[id] ?? .fits {
+            case .refused(let obstacle): obstacle.reason(on: node.name)
+            case .usesReserve(let resource):
+                cluster.avoided[id] ?? Eligibility.Obstacle.lacks(resource).reason(on: node.name)
+            case .fits: cluster.avoided[id]
+            }
+        }
+        let rest = refusing.count > shown.count ? " (and \(refusing.count - shown.count) more)" : ""
+        return reasons.isEmpty ? nil : reasons.joined(separator: "; ") + rest
+    }
+}

@@ -1,0 +1,29 @@
+import DequeModule
+import FlotillaWire
+
+/// The snapshots that this node has taken recently. Archivers wait for additions to this list.
+struct RecentSnapshots {
+    /// The number of the latest snapshot. Numbers have no meaning after a restart of the node.
+    private(set) var number: UInt64
+    private var snapshots: Deque<SnapshotAnnouncements.Snapshot> = []
+    /// The clients that wait for the next snapshot.
+    var waiters = WaitList<Void>()
+
+    /// - Parameter start: a random number, so that numbers from before a restart are recognised as unknown.
+    init(start: UInt64) { number = start >> 1 }
+
+    mutating func add(_ snapshot: SnapshotAnnouncements.Snapshot) {
+        number += 1
+        snapshots.append(snapshot)
+        if snapshots.count > Limits.announcedSnapshots { snapshots.removeFirst() }
+    }
+
+    /// The snapshots since a number. Marked as incomplete if the number is unknown, or too old.
+    func since(_ old: UInt64) -> SnapshotAnnouncements {
+        guard old <= number, number - old <= UInt64(snapshots.count) else {
+            return SnapshotAnnouncements(number: number, isIncomplete: true, snapshots: [])
+        }
+        return SnapshotAnnouncements(
+            number: number, isIncomplete: false, snapshots: Array(snapshots.suffix(Int(number - old))))
+    }
+}

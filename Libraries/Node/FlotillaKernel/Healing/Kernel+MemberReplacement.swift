@@ -1,0 +1,177 @@
+import FlotillaConsensus
+import FlotillaFleet
+import FlotillaMachine
+import FlotillaStorage
+import FlotillaWire
+
+/// Each leader heals its cluster: the leader replaces members on dead nodes, and adds, moves or removes members.
+/// `HealingPlanner` chooses the next step, and `HealingThrottle` decides whether the step may start now.
+///
+/// `Kernel+LostMemberRebuild` replaces members whose node is up but whose files are unusable.
+extension Kernel {
+    /// Takes the next step of a leader's cluster. Called once a second.
+    func reconcile(_ server: HostedServer) {
+        guard server.core.role == .leader else { return }
+        let basis = LeaderHealingState.Basis(
+            fleet: healingThrottle.version, configuration: server.core.configurationIndex)
+        guard server.healingState?.isSettled(on: basis, at: now) == false, server.core.membershipRefusal == nil,
+            !server.cannotServe || server.hasOpenMove,
+            !server.isCatalogue || server === catalogueServer
+        else { return }
+        observeNewcomers(of: server)
+        let cluster = planned(server)
+        let decision = decide(for: cluster)
+        server.healingState?.note(decision)
+        if let intent = cluster.configuration.intent, intent != server.core.configuration.intent {
+            // The leader has just shown that it may make a change.
+            _ = try? change(nil, by: server) { $0.intent = intent }
+        } else if case .take(let step, let reason) = decision {
+            take(step, for: cluster, by: server, because: reason)
+        } else if !server.hasOpenMove, balance(server, cluster), isAtRest(cluster) {
+            server.healingState?.settle(on: basis, at: now)
+        }
+    }
+
+    /// A member that is absent from a running node may return without any change of the fleet or the configuration.
+    private func isAtRest(_ cluster: HealingPlanner.Cluster) -> Bool {
+        !cluster.configuration.members.contains { cluster.absent.contains($0.uid) && deadNodeDetector.isUp($0.nodeID) }
+    }
+
+    /// A leader's cluster as the planner needs it.
+    func planned(_ server: HostedServer) -> HealingPlanner.Cluster {
+        let members = server.core.configuration
+        var cluster = HealingPlanner.Cluster(
+            name: server.creation.clusterName, configuration: members, leader: server.uid)
+        if server.isCatalogue {
+            cluster.configuration.intent?.voters = healingThrottle.planner.catalogueSize(with: members)
+        }
+        cluster.absent = Set(server.core.peerOverview.filter { !$0.isUp }.map(\.uid))
+        cluster.declining = server.healingState?.declining(at: now) ?? []
+        cluster.stalled = server.healingState?.stalled(at: now) ?? [:]
+        cluster.avoided = server.healingState?.avoidedNodes(at: now) ?? [:]
+        guard members.isManaged || !cluster.absent.isEmpty else { return cluster }
+        let eligibility = eligibility(for: .healing, in: server)
+        for (id, peer) in peersByID where peer.isUp && !members.members.contains(where: { $0.nodeID == id }) {
+            cluster.verdicts[id] = eligibility.verdict(on: facts(about: id, named: peer.name, for: cluster.name))
+        }
+        return cluster
+    }
+
+    /// The planner's decision, as far as the settings allow it. A stalled move is always cancelled.
+    func decide(for cluster: HealingPlanner.Cluster) -> HealingPlanner.Decision {
+        let decision = healingThrottle.planner.decide(for: cluster)
+        guard case .take = decision, !configuration.healsAutomatically, !cluster.name.isCatalogue,
+            cluster.configuration.move == nil
+        else { return decision }
+        return .wait(reason: "node \(identity.name) has auto-heal off")
+    }
+
+    // MARK: Reports
+
+    func isShort(_ server: HostedServer) -> Bool {
+        server.core.role == .leader && healingThrottle.planner.votersIfShort(server.core.configuration) != nil
+    }
+
+    /// How many voters a leader's cluster has and what it waits for, if it has too few; otherwise `nil`.
+    package func shortage(of server: HostedServer) -> String? {
+        guard server.core.role == .leader, let voters = healingThrottle.planner.votersIfShort(server.core.configuration)
+        else {
+            return nil
+        }
+        let reason =
+            switch decide(for: planned(server)) {
+            case .wait(let reason), .blocked(let reason): reason
+            case .take where server.cannotServe: "its leader \(server.creation.id) applies no entries"
+            case .take(.remove(let member), let reason): "\(member.id) is to be removed, because \(reason)"
+            case .take(.add(let node), _), .take(.move(_, let node), _):
+                "its copy to \(node) is queued on node \(identity.name)"
+            case .rest: "its members are being changed"
+            }
+        return
+            "\(voters) of \(server.core.configuration.wantedVoters) voters; \(refusalForFullMembers(of: server)?.message ?? reason)"
+    }
+
+    /// Why a leader has lately cancelled a copy, why no node accepts its next step, or why a node refuses its member.
+    func obstacleToHealing(of server: HostedServer) -> String? {
+        guard server.core.role == .leader else { return nil }
+        // Each step needs a majority that can store a configuration entry.
+        if let refusal = refusalForFullMembers(of: server) { return refusal.message }
+        if let obstacle = server.healingState?.obstacle(at: now) { return obstacle }
+        for member in server.core.configuration.members
+        where !server.core.isUp(member.uid) && deadNodeDetector.isUp(member.nodeID) {
+            if let reason = server.loggedRefusals[member.id.node] { return "\(member.id) is not running: \(reason)" }
+        }
+        return nil
+    }
+
+    // MARK: Members
+
+    private func take(
+        _ step: HealingPlanner.Step, for cluster: HealingPlanner.Cluster, by server: HostedServer,
+        because reason: String
+    ) {
+        let isTaken =
+            switch step {
+            case .add(let node): beginCopy(to: node, replacing: nil, for: cluster, by: server)
+            case .move(let member, let node): beginCopy(to: node, replacing: member, for: cluster, by: server)
+            // If the leader may not change the members now, the next visit tries again.
+            case .remove(let member):
+                mayRemove(member, from: server) && (try? change(.remove(member.uid), by: server)) != nil
+            }
+        guard isTaken else { return }
+        output.healing.append(.stepTaken(cluster.name, step, reason: reason))
+        guard case .remove(let member) = step, cluster.stalled[member.uid] != nil else { return }
+        server.healingState?.cancelCopy(to: member, isNodeUp: deadNodeDetector.isUp(member.nodeID), at: now)
+    }
+
+    /// - Returns: whether the new member was added.
+    private func beginCopy(
+        to node: NodeName, replacing old: Member?, for cluster: HealingPlanner.Cluster, by server: HostedServer
+    ) -> Bool {
+        // The planner's view is up to a second old, so the node may be down by now.
+        guard let disk = try? findNode(node).0, let verdict = cluster.verdicts[disk],
+            server.isCatalogue || healingThrottle.beginCopy(of: server.clusterID)
+        else { return false }
+        do throws(FlotillaError) {
+            if let old {
+                _ = try moveMember(old.uid, to: node, by: server, mayUseReserve: verdict != .fits)
+            } else {
+                _ = try addMember(
+                    on: node, role: .promotable(target: .zero), by: server, mayUseReserve: verdict != .fits
+                ) { _ in }
+            }
+            return true
+        } catch {
+            healingThrottle.endCopy(of: server.clusterID)
+            server.healingState?.avoid(disk, reason: error.message, at: now)
+            if let peer = peersByID[disk] { logRefusal(of: server, on: peer, reason: error.message) }
+            return false
+        }
+    }
+
+    /// A client sets the size of a cluster, and says whether the fleet manages it.
+    func setIntent(_ intent: Intent, of server: HostedServer, _ ticket: RequestTicket) {
+        do throws(FlotillaError) {
+            try checkPermission(server)
+            guard FormatRules(server.core.formatLevel).storesIntent else {
+                let name = server.creation.clusterName
+                throw FlotillaError(
+                    .unsupported, "the size of \(name) can't be set before the upgrade of its nodes is finished")
+            }
+            let index = try change(nil, by: server) { $0.intent = intent }
+            let changed = MemberChanged(
+                member: server.uid, index: index, term: server.core.term, leader: server.creation.id)
+            wait(ticket, for: AwaitedChange(change: changed), in: &server.changeWaiters)
+        } catch {
+            respond(.error(error), to: ticket)
+        }
+    }
+
+    // MARK: Leaders
+
+    /// Begins what a leader remembers during its term.
+    func beginHealingState(of server: HostedServer, in term: Term) {
+        guard server.healingState?.term != term else { return }
+        server.healingState = LeaderHealingState(term: term, patience: configuration.stableAfter, now: now)
+    }
+}

@@ -1,0 +1,79 @@
+import FlotillaConsensus
+import FlotillaFleet
+import FlotillaLog
+import FlotillaStorage
+import FlotillaWire
+
+/// Watches the copies of leaders' data to new members. `LeaderHealingState` decides when a copy has stalled.
+extension Kernel {
+    /// Frees the turns of copies that have ended. Their clusters and the catalogue go on at once.
+    func checkCopies() {
+        if let catalogueServer { reconcile(catalogueServer) }
+        for cluster in healingThrottle.copying where servers[cluster].map(isCopying) != true {
+            healingThrottle.endCopy(of: cluster)
+            if let server = servers[cluster] { reconcile(server) }
+        }
+    }
+
+    private func isCopying(_ server: HostedServer) -> Bool {
+        server.core.role == .leader
+            && server.core.peerOverview.contains {
+                server.core.configuration.isNewcomer($0.uid) && $0.isUp && $0.match < server.core.configurationIndex
+            }
+    }
+
+    func observeNewcomers(of server: HostedServer) {
+        let members = server.core.configuration
+        let newcomers = server.core.peerOverview.filter { members.isNewcomer($0.uid) }.compactMap { follower in
+            members.member(follower.uid).map { (member: $0, progress: progress(of: $0, follower, in: server)) }
+        }
+        server.healingState?.observe(newcomers, at: now)
+    }
+
+    private func progress(
+        of member: Member, _ follower: PeerOverview, in server: HostedServer
+    ) -> LeaderHealingState.Progress {
+        let node = member.id.node
+        guard let peer = peersByID[member.nodeID], peer.isUp else {
+            return .hindered(reason: "node \(node) is unreachable")
+        }
+        guard follower.isUp else {
+            return .hindered(
+                reason: "\(member.id) is not running" + (server.loggedRefusals[node].map { ": \($0)" } ?? ""))
+        }
+        if peer.isFull { return .hindered(reason: Eligibility.Obstacle.full.reason(on: node)) }
+        let move = server.moveProgress.flatMap { $0.move.new == member.uid ? $0 : nil }
+        if let move, follower.match >= move.target {
+            guard let applied = move.applied else {
+                return .hindered(reason: "\(member.id) applies no entries (flotilla node status \(node))")
+            }
+            if applied < move.target { return .reached(move.target.rawValue + applied.rawValue) }
+            if move.successors?.isEmpty == true { return .hindered(reason: "no other voter is able to become leader") }
+        }
+        if let transfer = server.log.outgoing[member.uid] {
+            guard let file = transfer.file, !server.log.damagedSnapshots.corruptFiles.contains(file),
+                !transfer.awaitsFlush || !isDataDiskFull
+            else {
+                return server.log.work.isWritingSnapshot && !isDataDiskFull
+                    ? .waiting : .hindered(reason: "the leader \(server.creation.id) has no snapshot that it can send")
+            }
+            return transfer.isRepeating ? .hindered(reason: "\(member.id) can't install the snapshot") : .waiting
+        }
+        // On a slow link, a copy may wait for minutes behind other copies.
+        let isQueued = peer.window.isWaiting(server.flow) || peer.fetches.isWaiting(server.flow)
+        let awaitsSecondLearner = server.core.configuration.promotesInPairs && server.core.hasReachedTarget(member)
+        if isQueued || awaitsSecondLearner { return .waiting }
+        return .reached(follower.match.rawValue + (move?.applied?.rawValue ?? 0))
+    }
+
+    /// A node has no capacity for a member, or does not accept members.
+    func copyWasRefused(to member: ServerUID, of server: HostedServer, reason: String, hasBegun: Bool) {
+        guard server.core.role == .leader, server.core.configuration.isNewcomer(member) else { return }
+        server.healingState?.noteRefusal(of: member, reason: reason, hasBegun: hasBegun, at: now)
+    }
+}
+
+extension ClusterConfiguration {
+    /// Whether a member is still to get its vote, or to take the place of another.
+    func isNewcomer(_ uid: ServerUID) -> Bool { move?.new == uid || member(uid)?.isPromotable == true }
+}

@@ -1,0 +1,43 @@
+import FlotillaConsensus
+import FlotillaFleet
+import FlotillaStorage
+import FlotillaWire
+
+/// What nodes report to each other, and the view of the fleet that leaders plan with.
+extension Kernel {
+    /// Tells the other nodes if this node's report has changed.
+    func updateReport() {
+        var report = NodeReport()
+        report.silent = deadNodeDetector.longSilent(among: rosterBook.summary.unforgotten, at: now)
+        report.isTroubled = isFull || disk.slowSince != nil
+        report.electorate = !founding.censusNeedsAllPeers || unmetPeers.isEmpty ? rosterBook.summary.electorateHash : 0
+        if let server = catalogueServer, server.core.readyToServe, !server.cannotServe {
+            report.catalogue = server.clusterID
+            report.term = server.core.term
+        }
+        guard report != deadNodeDetector[identity.id] else { return }
+        deadNodeDetector.record(report, from: identity.id, at: now)
+        for peer in peers { sendReport(to: peer) }
+    }
+
+    func sendReport(to peer: Peer) {
+        if let report = deadNodeDetector[identity.id] { send(.report(report), to: peer) }
+    }
+
+    /// Gives the planner the nodes as they are now.
+    func updatePlanner() {
+        let eligibility = Eligibility(for: .request, level: FormatRules.levelForManagedClusters)
+        var nodes: [NodeID: HealingPlanner.Node] = [:]
+        for row in roster.nodes {
+            var node = HealingPlanner.Node(
+                name: row.name, zone: row.zone ?? "", health: deadNodeDetector.health(of: row.id, at: now))
+            node.willingness = row.id == identity.id ? willingness : peersByID[row.id]?.willingness ?? .willing
+            node.takesMembers = eligibility.verdict(on: facts(about: row.id, named: row.name)) == .fits
+            node.isReplaced = row.mark == .replaced
+            node.isRetired =
+                row.mark != .active && (row.mark != .replaced || roster.currentDisk(of: row.name)?.mark != .active)
+            nodes[row.id] = node
+        }
+        healingThrottle.update(HealingPlanner(nodes, deaths: deadNodeDetector.deaths(at: now)))
+    }
+}

@@ -1,0 +1,129 @@
+import FlotillaConsensus
+import FlotillaFleet
+import FlotillaWire
+import Testing
+
+@Suite("The planner")
+struct HealingPlannerTests {
+    @Test func `takes an absent voter out of the catalogue before a retired one that its majority needs`() throws {
+        var scene = try Scene(zones: "aaaaa", on: [0, 1, 2, 3, 4])
+        scene.cluster.name = ClusterName(catalogue: ClusterID(high: 1, low: 1))
+        scene.cluster.absent = Set(scene.cluster.configuration.members.suffix(2).map(\.uid))
+        for number in [3, 4] { scene.nodes[Scene.id(number)]?.health = .down }
+        scene.nodes[Scene.id(0)]?.isRetired = true
+        scene.nodes[Scene.id(0)]?.takesMembers = false
+        var removed: [String] = []
+        while case .take(.remove(let member), _) = scene.decision {
+            removed.append(scene.cluster.absent.contains(member.uid) ? "absent" : "\(member.id.node)")
+            scene.apply(.remove(member))
+        }
+        #expect(removed == ["absent", "n0"])
+    }
+
+    @Test func `gets nearer with each step, and ends with the best spread`() throws {
+        var random = SplitMix64(seed: 1)
+        for round in 0..<2_000 {
+            let zones = String(
+                (0...Int.random(in: 0...8, using: &random)).compactMap { _ in "abcd".randomElement(using: &random) })
+            let places = (0..<zones.count).shuffled(using: &random).prefix(Int.random(in: 1...5, using: &random))
+            var scene = try Scene(zones: zones, on: Array(places), wanted: 1 + round % 5, name: "c\(round)")
+            if round.isMultiple(of: 2) { scene.kill(0) }
+            while case .take(let step, _) = scene.decision {
+                let before = scene
+                scene.apply(step)
+                try #require(scene.distance < before.distance)
+                if case .move = step { #expect(scene.crowding <= before.crowding) }
+            }
+            guard !round.isMultiple(of: 2) else { continue }
+            // The k-th member of a zone adds 2k - 1 to the crowding.
+            let costs = Dictionary(grouping: zones) { $0 }.values.flatMap { (1...$0.count).map { 2 * $0 - 1 } }.sorted()
+            #expect(
+                scene.hosts.count == min(zones.count, 1 + round % 5)
+                    && scene.crowding == costs.prefix(1 + round % 5).reduce(0, +))
+        }
+    }
+
+    @Test func `waits for a dead zone, and for a target to be stable`() throws {
+        var scene = try Scene(zones: "abcac", on: [0, 1, 2])
+        scene.kill(2)
+        let moves = [DeadNodeDetector.Health.down, .up, .stable].map { health in
+            scene.nodes[Scene.id(4)]?.health = health
+            return if case .take = scene.decision { true } else { false }
+        }
+        #expect(moves == [false, false, true])
+    }
+
+    @Test func `moves no pinned cluster, and spreads non-voters separately`() throws {
+        var scene = try Scene(zones: "abcad", on: [0, 1, 2, 3], wanted: 4)
+        #expect(scene.decision != .rest)
+        scene.cluster.configuration.intent?.isManaged = false
+        #expect(scene.decision == .rest)
+        scene.cluster.configuration.intent = Intent(voters: 3, isManaged: true)
+        scene.cluster.configuration.members[3].role = .nonVoter
+        #expect(scene.decision == .rest)
+    }
+
+    @Test func `gives the catalogue as many voters as survive a zone`() throws {
+        let sizes = try ["a", "aa", "abcd", "aaaaa", "aabbc", "aaaabc"].map {
+            HealingPlanner(try Scene(zones: $0, on: []).nodes).catalogueSize()
+        }
+        #expect(sizes == [1, 3, 3, 5, 5, 3])
+    }
+
+    @Test func `counts a voter of the catalogue until it is dead, and other nodes while they are up`() throws {
+        var scene = try Scene(zones: "aaaaaa", on: [0, 1, 2, 3, 4])
+        for number in [4, 5] { scene.nodes[Scene.id(number)]?.health = .down }
+        #expect(scene.planner.catalogueSize(with: scene.cluster.configuration) == 5)
+        scene.kill(4)
+        #expect(scene.planner.catalogueSize(with: scene.cluster.configuration) == 3)
+    }
+
+    @Test func `does not grow onto the node that a dead voter needs`() throws {
+        var scene = try Scene(zones: "aaaa", on: [0, 1, 2], wanted: 5)
+        scene.kill(2)
+        scene.nodes[Scene.id(3)]?.health = .up
+        #expect(scene.decision == .blocked(reason: "node n2 is dead, and node n3 has not been up for long enough"))
+    }
+
+    @Test(arguments: [3, 4], [Eligibility.Verdict.usesReserve(.memory), .refused(.lacks(.disk))])
+    func `prefers the node with capacity, even if it must wait for it`(tight: Int, verdict: Eligibility.Verdict) throws
+    {
+        var scene = try Scene(zones: "aaaaa", on: [0, 1, 2])
+        scene.kill(2)
+        scene.cluster.verdicts[Scene.id(tight)] = verdict
+        let targets = [DeadNodeDetector.Health.stable, .up, .down].map { health in
+            scene.nodes[Scene.id(7 - tight)]?.health = health
+            return scene.target
+        }
+        #expect(targets == ["n\(7 - tight)", nil, verdict.obstacle == nil ? "n\(tight)" : nil])
+    }
+
+    @Test func `uses no reserve to spread zones, and names the node and the resource`() throws {
+        var scene = try Scene(zones: "aabc", on: [0, 1, 2])
+        scene.cluster.verdicts[Scene.id(3)] = .usesReserve(.disk)
+        #expect(
+            scene.decision
+                == .blocked(reason: "members share a zone, and node n3 has too little disk space for the member"))
+    }
+
+    @Test func `waits for a node that has returned with another disk, and moves only if that refuses`() throws {
+        var scene = try Scene(zones: "aaaaa", on: [0, 1, 2])
+        scene.kill(2)
+        scene.nodes[Scene.id(4)]?.name = try NodeName("n2")
+        #expect(scene.target == nil && scene.planner.votersIfShort(scene.cluster.configuration) == 2)
+        scene.nodes[Scene.id(2)]?.isReplaced = true
+        #expect(scene.decision == .blocked(reason: "c@n2 is about to be rebuilt"))
+        scene.cluster.verdicts[Scene.id(4)] = .refused(.lacks(.memory))
+        #expect(scene.target == "n3")
+    }
+
+    @Test func `counts a shared seat once when another voter is dead`() throws {
+        var scene = try Scene(zones: "aaaa", on: [0, 1, 2, 3])
+        let members = scene.cluster.configuration.members
+        scene.cluster.configuration.formatLevel = .healing
+        scene.cluster.configuration.move = .init(old: members[2].uid, new: members[3].uid)
+        #expect(scene.planner.votersIfShort(scene.cluster.configuration) == nil)
+        scene.kill(1)
+        #expect(scene.planner.votersIfShort(scene.cluster.configuration) == 2)
+    }
+}

@@ -1,0 +1,236 @@
+import FlotillaConsensus
+import FlotillaMachine
+import FlotillaMachines
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaKernel
+
+/// Members that apply the same entries and get different results.
+@Suite struct DivergedMembersTests {
+    /// A fleet whose nodes compare ranges of eight entries, with a cluster on all of them.
+    private func fleet(
+        _ count: Int, machine: String = "counter", machines: MachineRegistry = .shipped,
+        halts: HaltDiffering = .shipped,
+        older: Int? = nil
+    ) throws -> KernelFleet {
+        var configuration = KernelConfiguration()
+        configuration.comparedEntries = 8
+        configuration.comparedStateInterval = 16
+        configuration.haltDiffering = halts
+        let fleet = try KernelFleet(count, machines: machines, configuration: configuration)
+        // A node of an earlier release does not say which program it runs.
+        if let older { fleet[older].kernel.program = nil }
+        try fleet.start("c", machine: machine, on: Array(1...count))
+        fleet.run(milliseconds: 300)
+        return fleet
+    }
+
+    /// Adds one to the counter, `count` times.
+    ///
+    /// - Returns: the leader's last reply.
+    @discardableResult
+    private func add(_ count: Int, in fleet: KernelFleet) throws -> Int64? {
+        let leader = try #require(fleet.leader(of: "c"))
+        let client = fleet.client(of: fleet[leader])
+        let commands = (0..<count).map { _ in TestClient.addition(1) }
+        let numbers = client.submit(commands, to: try #require(fleet.server("c", on: leader)).uid)
+        return numbers.last.flatMap(client.number)
+    }
+
+    private func differences(on node: KernelFleet.Node) -> [MemberDifference] {
+        node.events.compactMap { if case .membersDiffer(let difference) = $0 { difference } else { nil } }
+    }
+
+    private func name(_ number: Int) throws -> ServerID {
+        try ServerID(cluster: ClusterName("c"), node: NodeName("n\(number)"))
+    }
+
+    /// Whether a new server has replaced an old one.
+    private func isReplaced(_ old: HostedServer, on number: Int, in fleet: KernelFleet) -> Bool {
+        guard let server = fleet.server("c", on: number), server.uid != old.uid else { return false }
+        return server.core.committedConfiguration.isVoter(server.uid) && server.applied == server.core.lastIndex
+            && server.core.leader != nil
+    }
+
+    @Test func `members with equal results log nothing`() throws {
+        let fleet = try fleet(3)
+        #expect(try add(100, in: fleet) == 100)
+        fleet.run(milliseconds: 100)
+        for number in 1...3 {
+            let server = try #require(fleet.server("c", on: number))
+            #expect(fleet[number].sentToPeers.contains(.memberDigest))
+            #expect(differences(on: fleet[number]).isEmpty && server.comparison.open.isEmpty && !server.isTracked)
+        }
+    }
+
+    @Test func `a follower with corrupted memory halts and is replaced`() throws {
+        let fleet = try fleet(3)
+        let leader = try #require(fleet.leader(of: "c"))
+        let follower = leader % 3 + 1
+        let other = 6 - leader - follower
+        let old = try #require(fleet.server("c", on: follower))
+        try old.spoil(with: 5 as Int64)
+        #expect(try add(10, in: fleet) == 10)
+        #expect(old.failure?.message.contains("entries 1 to 8") == true)
+        let names = try [leader, other, follower].map { try name($0) }
+        for number in 1...3 {
+            let found = try #require(differences(on: fleet[number]).first)
+            #expect(found.first == 1 && found.last == 8 && found.hasMajority && !found.isOfState)
+            #expect(Set(found.groups[0]) == Set(names.prefix(2)) && found.groups[1] == [names[2]])
+        }
+        let shown = fleet[leader].kernel.overview().servers[0]
+        #expect(shown.state == "leader" && shown.note.contains("c@n\(follower)"))
+        #expect(shown.values.contains(NamedValue("members_differ", 1)))
+        #expect(fleet.run { isReplaced(old, on: follower, in: fleet) })
+        #expect(try add(20, in: fleet) == 30)
+        #expect(try fleet.add(0, at: leader) == 30)
+        fleet.run(milliseconds: 100)
+        #expect(fleet.server("c", on: follower)?.failure == nil)
+        #expect(fleet[leader].kernel.overview().servers[0].note.isEmpty, "the difference is over")
+    }
+
+    @Test func `a leader with corrupted memory hands over before it halts`() throws {
+        let fleet = try fleet(3)
+        let leader = try #require(fleet.leader(of: "c"))
+        let old = try #require(fleet.server("c", on: leader))
+        try old.spoil(with: 5 as Int64)
+        #expect(try add(10, in: fleet) == 15)
+        #expect(fleet.run { old.failure != nil })
+        let events = fleet[leader].events
+        let left = events.firstIndex { event in
+            if case .leaderChanged(_, leader: let leader?, term: _) = event { leader != old.creation.id } else { false }
+        }
+        let halted = events.firstIndex { if case .machineHalted = $0 { true } else { false } }
+        #expect(try #require(left) < #require(halted))
+        #expect(fleet.run { isReplaced(old, on: leader, in: fleet) })
+        #expect(fleet.run { fleet.leader(of: "c") != nil })
+        #expect(try add(1, in: fleet) == 11, "the others were right")
+    }
+
+    @Test func `without a majority the difference is logged, and no member halts`() throws {
+        let fleet = try fleet(4)
+        for number in [2, 4] { try #require(fleet.server("c", on: number)).spoil(with: 5 as Int64) }
+        try add(10, in: fleet)
+        fleet.run(milliseconds: 100)
+        for number in 1...4 {
+            let found = try #require(differences(on: fleet[number]).first)
+            #expect(!found.hasMajority && found.groups.count == 2)
+            #expect(fleet.server("c", on: number)?.failure == nil)
+        }
+        // Differences are logged once in a while, and each is counted.
+        try add(16, in: fleet)
+        fleet.run(milliseconds: 100)
+        #expect(differences(on: fleet[1]).count == 1)
+        #expect(fleet.server("c", on: 1)?.counters.differences == 3)
+    }
+
+    /// A member that has got a range with a snapshot has no checksum of its own, and waits for one in vain.
+    @Test func `the checksum of a member that was removed counts against nobody`() throws {
+        let fleet = try fleet(3)
+        let leader = try #require(fleet.leader(of: "c"))
+        let server = try #require(fleet.server("c", on: leader))
+        let others = (1...3).filter { $0 != leader }
+        for number in others {
+            let sender = try #require(fleet.server("c", on: number)).uid
+            let digest = MemberDigest(
+                address: ConsensusAddress(cluster: server.creation.clusterID, sender: sender, target: server.uid),
+                subject: .replies, first: 801, last: 808, term: 1, version: 0, checksum: UInt32(number))
+            fleet[leader].kernel.receive(digest, from: try #require(fleet[leader].kernel.peersByID[fleet[number].id]))
+        }
+        try #require(server.comparison.open.first?.isDisputed == true)
+        let client = fleet.client(of: fleet[leader])
+        let removal = MemberChange.remove(try name(others[0]))
+        let asked = client.ask(.changeMembers(server.uid, removal, waits: true, timeoutMilliseconds: 5_000))
+        #expect(fleet.run { client.response(asked) != nil } && server.core.configuration.members.count == 2)
+        #expect(fleet.run(atMost: 15_000) { server.comparison.open.isEmpty })
+        #expect(differences(on: fleet[leader]).isEmpty)
+    }
+
+    @Test func `nodes of an earlier release are not compared, but count for the majority`() throws {
+        let fleet = try fleet(3, older: 3)
+        try #require(fleet.server("c", on: 2)).spoil(with: 5 as Int64)
+        try add(10, in: fleet)
+        fleet.run(milliseconds: 100)
+        let found = try #require(differences(on: fleet[1]).first)
+        let groups: Set<[ServerID]> = try [[name(1)], [name(2)]]
+        #expect(!found.hasMajority && Set(found.groups) == groups)
+        #expect(differences(on: fleet[3]).isEmpty && fleet[3].kernel.counters.unknownFrames == 0)
+        #expect(!fleet[3].sentToPeers.contains(.memberDigest))
+        for number in 1...3 { #expect(fleet.server("c", on: number)?.failure == nil) }
+    }
+
+    @Test func `three of five voters are a majority, even if another one runs an earlier release`() throws {
+        let fleet = try fleet(5, older: 5)
+        let leader = try #require(fleet.leader(of: "c"))
+        let spoilt = leader == 2 ? 3 : 2
+        let old = try #require(fleet.server("c", on: spoilt))
+        try old.spoil(with: 5 as Int64)
+        try add(10, in: fleet)
+        #expect(old.failure != nil)
+        #expect(fleet.run { isReplaced(old, on: spoilt, in: fleet) })
+    }
+
+    @Test func `members of other programs are not compared`() throws {
+        let fleet = try fleet(3)
+        for number in 1...3 { fleet[number].kernel.program = UInt64(number) }
+        fleet.run(milliseconds: 300)
+        try #require(fleet.server("c", on: 2)).spoil(with: 5 as Int64)
+        try add(100, in: fleet)
+        fleet.run(milliseconds: 20_000)
+        for number in 1...3 { #expect(differences(on: fleet[number]).isEmpty) }
+    }
+
+    @Test(arguments: [HaltDiffering.shipped, .all, .none])
+    func `machines that are not shipped with Flotilla halt only if the setting says so`(halts: HaltDiffering) throws {
+        let fleet = try fleet(3, machine: "versioned", machines: .versioned(FirstCode.self), halts: halts)
+        let follower = try #require(fleet.leader(of: "c")) % 3 + 1
+        let server = try #require(fleet.server("c", on: follower))
+        try server.spoil(with: 5 as Int64)
+        try add(10, in: fleet)
+        #expect(!differences(on: fleet[follower]).isEmpty)
+        #expect((server.failure != nil) == (halts == .all))
+    }
+
+    @Test func `a member that differs again after it was replaced stays halted`() throws {
+        let fleet = try fleet(3)
+        let follower = try #require(fleet.leader(of: "c")) % 3 + 1
+        let first = try #require(fleet.server("c", on: follower))
+        try first.spoil(with: 5 as Int64)
+        try add(10, in: fleet)
+        #expect(fleet.run { isReplaced(first, on: follower, in: fleet) })
+        let second = try #require(fleet.server("c", on: follower))
+        try second.spoil(with: 5 as Int64)
+        try add(20, in: fleet)
+        #expect(second.failure != nil)
+        fleet.run(milliseconds: 12_000)
+        #expect(fleet.server("c", on: follower) === second && second.core.leader != nil && !second.isTracked)
+        // It still votes, and an operator can let it try again.
+        let name = try ClusterName("c")
+        #expect(fleet[follower].kernel.stopServer(of: name) == nil)
+        fleet.settle()
+        #expect(fleet[follower].kernel.startServer(of: name) == nil)
+        try add(40, in: fleet)
+        fleet.run(milliseconds: 100)
+        #expect(fleet.server("c", on: follower)?.failure == nil, "its log is correct")
+    }
+
+    @Test func `a restarted member is compared by the entries that it has applied since`() throws {
+        let fleet = try fleet(3)
+        let follower = try #require(fleet.leader(of: "c")) % 3 + 1
+        try add(12, in: fleet)
+        fleet.kill(fleet[follower])
+        try add(30, in: fleet)
+        try fleet.restart(fleet[follower])
+        #expect(
+            fleet.run {
+                fleet.server("c", on: follower).map { $0.applied == $0.core.lastIndex && $0.applied > 40 } ?? false
+            })
+        try add(30, in: fleet)
+        fleet.run(milliseconds: 20_000)
+        for number in 1...3 { #expect(differences(on: fleet[number]).isEmpty) }
+        #expect(fleet[follower].sentToPeers.contains(.memberDigest))
+    }
+}

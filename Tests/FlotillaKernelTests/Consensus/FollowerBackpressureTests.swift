@@ -1,0 +1,161 @@
+import FlotillaConsensus
+import FlotillaLog
+import FlotillaMachines
+import FlotillaWire
+import NIOCore
+import Synchronization
+import Testing
+
+@testable import FlotillaKernel
+@testable import FlotillaStorage
+
+/// A follower has no room for segments, so its entries stay in memory.
+@Suite struct FollowerBackpressureTests {
+    private static let limit = 200_000
+    private static let value = String(repeating: "v", count: 10_000)
+    private let fleet: KernelFleet
+    private let files: FleetFiles
+    private let leader: (server: HostedServer, node: Int)
+    private let full: Int
+    private let third: Int
+    private let follower: HostedServer
+
+    init() async throws {
+        var configuration = KernelConfiguration()
+        configuration.memoryTableBytes = Self.limit
+        fleet = try KernelFleet(4, configuration: configuration)
+        try fleet.start("c", machine: "kv", on: [1, 2, 3])
+        files = try await FleetFiles(fleet)
+        leader = try fleet.servingLeader()
+        full = leader.node % 3 + 1
+        third = full % 3 + 1
+        follower = try #require(fleet.server("c", on: full))
+        files.disk(full).isFull.withLock { $0 = true }
+    }
+
+    private func put(_ count: Int) async {
+        for _ in 0..<count {
+            #expect(await files.put("k", Self.value))
+            await files.run(milliseconds: 50)
+        }
+    }
+
+    private func submit() -> (client: TestClient, number: UInt64) {
+        let client = fleet.client(of: fleet[leader.node])
+        var command = ByteBuffer()
+        KeyValue.Command.put(KeyValue.Key("k"), ByteBuffer(string: Self.value), ifIndex: nil).encode(into: &command)
+        return (client, client.submit([command], to: leader.server.uid)[0])
+    }
+
+    @Test func `a follower keeps to the memory limit, and catches up when it has room`() async throws {
+        await put(60)
+        #expect(fleet[full].kernel.entryMemory.bytes < Self.limit + 11_000)
+        #expect(fleet[full].kernel.isFull && follower.counters.appendsHeldBack > 0)
+        #expect(follower.core.leader == leader.server.uid)
+        files.disk(full).isFull.withLock { $0 = false }
+        #expect(await files.run { follower.applied == leader.server.applied })
+    }
+
+    /// The third member is gone while a command is under way.
+    @Test func `a full follower takes a change of members and the commands before it, and no more come`() async throws {
+        await put(20)
+        fleet.kill(fleet[third])
+        let waiting = submit()
+        #expect(follower.core.lastIndex < leader.server.core.lastIndex)
+        let gone = try #require(leader.server.core.configuration.members.first { $0.id.node == fleet[third].name })
+        let change = fleet.send(
+            .changeMembers(leader.server.uid, .remove(gone.id), waits: true, timeoutMilliseconds: 10_000),
+            to: leader.node)
+        #expect(await files.run { change.response != nil })
+        #expect(change.response?.changed != nil && waiting.client.results[waiting.number] != nil)
+        let refused = submit()
+        #expect(refused.client.rejections[refused.number]?.code == .busy)
+        #expect(refused.client.rejections[refused.number]?.message.contains("\(fleet[full].name)") == true)
+    }
+
+    @Test func `a needed follower far above its limit goes on as soon as its disk has room`() async throws {
+        await put(20)
+        // As if other clusters had entries that they can't commit.
+        fleet[full].kernel.entryMemory.bytes += 3 * Self.limit
+        fleet.kill(fleet[third])
+        let waiting = submit()
+        await files.run(milliseconds: 3_000)
+        #expect(waiting.client.results[waiting.number] == nil)
+        files.disk(full).isFull.withLock { $0 = false }
+        #expect(await files.run(atMost: 30_000) { waiting.client.results[waiting.number] != nil })
+    }
+
+    @Test func `a small cluster goes on when a large one has filled all nodes`() async throws {
+        try fleet.start("small", machine: "kv", on: [1, 2, 3])
+        for node in 1...3 { files.disk(node).isFull.withLock { $0 = true } }
+        var refusal: FlotillaError?
+        for _ in 0..<40 where refusal == nil {
+            let put = submit()
+            await files.run(milliseconds: 20)
+            refusal = put.client.rejections[put.number]
+        }
+        #expect(refusal?.code == .busy)
+        #expect(await files.run { (1...3).allSatisfy { fleet[$0].kernel.isFull && fleet[$0].kernel.isAnyPeerFull } })
+        await files.run(milliseconds: 1_000)
+        #expect(await files.put("k", "v", of: "small"))
+    }
+
+    @Test func `a full follower takes the noop of a new leader`() async throws {
+        await put(20)
+        // From then on it campaigns later than the third member.
+        #expect(await files.run { fleet[full].kernel.isFull })
+        fleet.kill(fleet[leader.node])
+        #expect(await files.run { fleet.server("c", on: third)?.core.readyToServe == true })
+        #expect(await files.get("k", on: third, .consistent) == Self.value)
+    }
+
+    @Test func `a follower that restarts without room learns what is committed`() async throws {
+        await put(3)
+        fleet.kill(fleet[full])
+        await put(1)
+        try await files.restart(full)
+        fleet[full].status.diskFull = true
+        fleet[full].kernel.walCompleted([], status: fleet[full].status)
+        let restarted = try #require(fleet.server("c", on: full))
+        let last = restarted.core.lastIndex
+        try #require(restarted.core.commitIndex < last && last < leader.server.core.lastIndex)
+        #expect(await files.run { restarted.applied == last })
+        #expect(restarted.core.lastIndex == last)
+    }
+
+    @Test func `entries of the same turn count against the limit`() {
+        #expect(!fleet[full].kernel.isShortOfRoom)
+        fleet[full].kernel.open.bytes = ByteBuffer(repeating: 0, count: Self.limit)
+        #expect(fleet[full].kernel.isShortOfRoom)
+    }
+
+    /// With one command the leader is sending without waiting for replies. With more it has a probe in flight.
+    @Test(arguments: [1, 3]) func `a follower that has room again does not wait for the leader's timeout`(
+        count: Int
+    ) async {
+        fleet[full].status.diskFull = true
+        fleet[full].kernel.walCompleted([], status: fleet[full].status)
+        await put(count)
+        #expect(follower.core.lastIndex < leader.server.core.lastIndex)
+        fleet[full].status.diskFull = false
+        fleet[full].kernel.walCompleted([], status: fleet[full].status)
+        await files.run(milliseconds: 60)
+        #expect(follower.core.lastIndex == leader.server.core.lastIndex)
+    }
+
+    @Test func `a follower asks for commands as soon as its flush has freed memory`() async throws {
+        await put(25)
+        let (last, flushed) = (follower.core.lastIndex, follower.log.flushed)
+        files.disk(full).isFull.withLock { $0 = false }
+        try #require(await files.run { follower.log.flushed > flushed })
+        #expect(follower.core.lastIndex > last)
+    }
+
+    @Test func `a follower whose log has no room takes no commands`() async throws {
+        fleet[full].status.diskFull = true
+        fleet[full].kernel.walCompleted([], status: fleet[full].status)
+        let last = follower.core.lastIndex
+        await put(3)
+        #expect(follower.core.lastIndex == last)
+    }
+}

@@ -1,0 +1,46 @@
+import FlotillaConsensus
+import FlotillaLog
+import FlotillaWire
+import Testing
+
+@testable import FlotillaKernel
+
+/// One of three members was made the only one. Its log begins behind that by now, and its node was restarted, before
+/// the others come back.
+@Suite(.serialized) struct ExcludedMemberAfterSnapshotTests {
+    @Test func `members that were left behind are told after a snapshot and a restart, too`() async throws {
+        let fleet = try KernelFleet(3)
+        let name = try ClusterName("c")
+        try fleet.start("c", machine: "kv", on: [1, 2, 3])
+        if fleet.leader(of: "c") == 1 {
+            let server = try #require(fleet.server("c", on: 1))
+            fleet[1].kernel.transferLeadership(of: server, to: try #require(fleet.server("c", on: 2)).uid)
+            #expect(fleet.run { fleet.leader(of: "c") == 2 })
+        }
+        let files = try await FleetFiles(fleet)
+        // The others have committed more entries than the only member ever gets.
+        for number in 2...3 { fleet.cut(fleet[1], fleet[number]) }
+        for number in 1...20 { #expect(await files.put("k", "\(number)")) }
+        await files.run(milliseconds: 2_000)
+        for number in 2...3 { fleet.kill(fleet[number]) }
+        fleet.heal()
+        await files.run(milliseconds: 2_000)
+        _ = try fleet[1].kernel.shrink(name)
+        #expect(await files.run { fleet.leader(of: "c") == 1 })
+        #expect(await files.put("k", "alone"))
+
+        await files.snapshot(on: 1)
+        #expect(fleet.server("c", on: 1)?.log.floor != nil)
+        fleet.kill(fleet[1])
+        try await files.restart(1)
+        #expect(await files.run { fleet.leader(of: "c") == 1 })
+        for number in 2...3 { try await files.restart(number) }
+        await files.run(milliseconds: 5_000)
+
+        #expect(fleet.server("c", on: 2) == nil && fleet.server("c", on: 3) == nil, "the cluster has two histories")
+        #expect(fleet.leader(of: "c") == 1)
+        #expect(fleet.server("c", on: 1)?.failure == nil)
+        let value = await files.get("k", on: 1, .consistent)
+        #expect(value == "alone")
+    }
+}

@@ -1,0 +1,51 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+import Testing
+
+@testable import FlotillaKernel
+
+/// One of three members was made the only one. It had removed another one just before, and nobody else has heard of
+/// that.
+@Suite struct ExcludedMemberDuringRemovalTests {
+    private let fleet: KernelFleet
+    private let name: ClusterName
+
+    init() throws {
+        fleet = try KernelFleet(3)
+        name = try ClusterName("c")
+    }
+
+    /// - Parameter isCutOff: whether the only member's node loses power before its records of the others are on disk.
+    @Test(arguments: [false, true]) func `the others do not go on beside it`(isCutOff: Bool) throws {
+        try fleet.start("c", on: [1, 2, 3])
+        fleet.run(milliseconds: 2_000)
+        let first = try #require(fleet.leader(of: "c"))
+        let others = [1, 2, 3].filter { $0 != first }
+        #expect(try fleet.add(1, at: first) == 1)
+
+        _ = try fleet[first].kernel.removeMember(ServerID("c@n\(others[1])"), from: name).get()
+        for number in others { fleet.kill(fleet[number]) }
+        fleet.run(milliseconds: 2_000)
+        #expect(fleet.server("c", on: first)?.core.configuration.members.count == 2)
+        _ = try fleet[first].kernel.shrink(name)
+        #expect(fleet.run { fleet.leader(of: "c") == first })
+        #expect(try fleet.add(1, at: first) == 2)
+        if isCutOff {
+            fleet.kill(fleet[first])
+            fleet[first].log.removeAll { if case .serverDeleted(_, _, index: _, term: _) = $0 { true } else { false } }
+            try fleet.restart(fleet[first])
+            #expect(fleet.run { fleet.leader(of: "c") == first })
+        }
+
+        // By their own logs the others are two of three.
+        for number in others { fleet.cut(fleet[first], fleet[number]) }
+        for number in others { try fleet.restart(fleet[number]) }
+        #expect(fleet.run { others.contains { fleet.server("c", on: $0)?.core.role == .leader } })
+        fleet.heal()
+        fleet.run(milliseconds: 20_000)
+        for number in others { #expect(fleet.server("c", on: number) == nil, "the cluster has two histories") }
+        #expect(fleet.leader(of: "c") == first)
+        #expect(try fleet.add(1, at: first) == 3)
+    }
+}

@@ -1,0 +1,36 @@
+import FlotillaConsensus
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaKernel
+
+@Suite struct SuspicionTimerTests {
+    private func timer(_ now: Instant) -> SuspicionTimer {
+        SuspicionTimer(floor: .milliseconds(500), ceiling: .seconds(3), interval: .milliseconds(100), now: now)
+    }
+
+    @Test func `a steady peer is suspected soon after it falls silent, an unsteady one later`() {
+        var now = Instant(nanoseconds: 0)
+        var steady = timer(now)
+        var unsteady = timer(now)
+        for round in 0..<100 {
+            now = now + .milliseconds(100)
+            steady.heard(at: now, isRegular: true)
+            if round % 6 == 0 { unsteady.heard(at: now, isRegular: true) }
+        }
+        #expect(!steady.suspects(at: now + .milliseconds(500)))
+        #expect(steady.suspects(at: now + .milliseconds(501)))
+        #expect(unsteady.limit > steady.limit)
+        #expect(unsteady.limit <= 3_000_000_000)
+    }
+
+    @Test func `silence while this process was stopped is forgiven`() {
+        let start = Instant(nanoseconds: 0)
+        var timer = timer(start)
+        let later = start + .seconds(60)
+        #expect(timer.suspects(at: later))
+        timer.forgive(at: later)
+        #expect(!timer.suspects(at: later + .milliseconds(100)))
+    }
+}
