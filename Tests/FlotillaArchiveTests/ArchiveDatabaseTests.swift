@@ -15,7 +15,7 @@ import Testing
         let (link, target) = (shelf.path + ".link", shelf.path + ".target")
         try FileManager.default.createSymbolicLink(atPath: link, withDestinationPath: target)
         let database = try ArchiveDatabase(path: link, for: .archiving, keepsReserve: true)
-        try database.checkRoom()
+        try database.checkCapacity()
         try database.close()
         #expect([link, target].map { DiskReserve.size(of: $0 + ".reserve") } == [0, DiskReserve.bytes])
     }

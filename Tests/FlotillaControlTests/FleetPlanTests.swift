@@ -79,7 +79,10 @@ import Testing
         }
         #expect(try moves { _ in } == 6)
         #expect(try moves { $0.values = [NamedValue("candidate_disk", 1)] } == 0)
-        #expect(try moves { $0.room.memory = Room.Space(freeBytes: 250, bytesWithReserve: 900, smallBytes: 1) } == 2)
+        #expect(
+            try moves {
+                $0.freeCapacity.memory = FreeCapacity.Space(freeBytes: 250, bytesWithReserve: 900, smallBytes: 1)
+            } == 2)
     }
 
     @Test(arguments: ["drained", "leads_as_last_resort"])

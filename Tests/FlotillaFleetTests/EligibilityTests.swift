@@ -5,14 +5,14 @@ import Testing
 
 @Suite struct EligibilityTests {
     private let plain: Eligibility.Node
-    private let space = Room.Space(freeBytes: 100, bytesWithReserve: 140, smallBytes: 1)
+    private let space = FreeCapacity.Space(freeBytes: 100, bytesWithReserve: 140, smallBytes: 1)
 
     init() throws { plain = Eligibility.Node(name: try NodeName("n1")) }
 
     @Test(arguments: [Eligibility.Resource.memory, .disk])
     func `a member fits, uses up to half of the reserve, or is refused`(resource: Eligibility.Resource) {
         var node = plain
-        (node.room.memory, node.room.disk) = (space, space)
+        (node.freeCapacity.memory, node.freeCapacity.disk) = (space, space)
         let verdicts = [92, 93, 120, 121].map { bytes in
             let size = MemberSize(
                 memoryBytes: resource == .memory ? bytes : 0, diskBytes: resource == .disk ? bytes : 0)
@@ -26,7 +26,7 @@ import Testing
         let size = MemberSize(memoryBytes: 50, diskBytes: 0)
         reservations.add(size, for: ServerUID(high: 1, low: 1), at: at(0))
         var node = plain
-        (node.room.memory, node.reserved) = (space, reservations.outstanding)
+        (node.freeCapacity.memory, node.reserved) = (space, reservations.outstanding)
         #expect(
             Eligibility(for: .addition, size: size, mayUseReserve: false).verdict(on: node) == .refused(.lacks(.memory))
         )

@@ -36,7 +36,8 @@ extension Sample {
                     .init(
                         sequence: 7, digest: 0x1122_3344_5566_7788, count: 2, lastBatch: 1_000, isFull: false,
                         wallClock: 1_795_342_530_123_456_789, program: 0x0102_0304_0506_0708)))),
-        Sample("ping-room", "the same with the node's room, before its program is known", .peer(.ping(pingWithRoom))),
+        Sample(
+            "ping-room", "the same with the node's room, before its program is known", .peer(.ping(pingWithCapacity))),
         Sample(
             "addresses", "where two nodes are",
             .peer(.addresses([1, 2].map { .init(node: node($0).id, address: node($0).address) }))),
@@ -245,10 +246,10 @@ extension Sample {
     ]
 }
 
-private var pingWithRoom: PeerMessage.Ping {
+private var pingWithCapacity: PeerMessage.Ping {
     var ping = PeerMessage.Ping(sequence: 7, digest: 1, count: 2, lastBatch: 1_000, isFull: false, wallClock: 3)
-    ping.room.memory = Room.Space(freeBytes: 0, bytesWithReserve: 128 << 20, smallBytes: 2 << 20)
-    ping.room.memory?.historyBytes = 1 << 20
-    ping.room.memory?.isFreeing = true
+    ping.freeCapacity.memory = FreeCapacity.Space(freeBytes: 0, bytesWithReserve: 128 << 20, smallBytes: 2 << 20)
+    ping.freeCapacity.memory?.historyBytes = 1 << 20
+    ping.freeCapacity.memory?.isFreeing = true
     return ping
 }

@@ -57,8 +57,8 @@ struct Sample: Sendable, CustomTestStringConvertible {
             return [Sample(name, comment, .response(.nodeOverview(overview)))]
         case .peer(.ping(var ping)) where ping.isFull != nil:
             var older: [Sample] = []
-            if ping.room != Room() {
-                ping.room = Room()
+            if ping.freeCapacity != FreeCapacity() {
+                ping.freeCapacity = FreeCapacity()
                 ping.program = ping.program ?? 0
                 older.append(Sample(name, comment, .peer(.ping(ping))))
             }
@@ -87,7 +87,7 @@ struct Sample: Sendable, CustomTestStringConvertible {
     /// Whether it has all fields that this version knows, so that anything after them belongs to a newer one.
     var isWhole: Bool {
         switch message {
-        case .peer(.ping(let ping)), .peer(.pong(let ping)): ping.room != Room()
+        case .peer(.ping(let ping)), .peer(.pong(let ping)): ping.freeCapacity != FreeCapacity()
         case .request(.openSession): false
         default: true
         }

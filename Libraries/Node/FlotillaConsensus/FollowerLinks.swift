@@ -8,11 +8,11 @@ package protocol FollowerLinks {
     func allowance(for follower: ServerUID, isProbe: Bool) -> Int
 
     /// The allowance is used up, and the entries from `next` on are to be sent. The caller has the leader flush again when there is room.
-    func waitForRoom(for follower: ServerUID, next: LogIndex)
+    func waitForCapacity(for follower: ServerUID, next: LogIndex)
 }
 
 /// Connections that take everything.
 struct UnlimitedLinks: FollowerLinks {
     func allowance(for follower: ServerUID, isProbe: Bool) -> Int { .max }
-    func waitForRoom(for follower: ServerUID, next: LogIndex) {}
+    func waitForCapacity(for follower: ServerUID, next: LogIndex) {}
 }

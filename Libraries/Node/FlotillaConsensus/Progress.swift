@@ -37,7 +37,7 @@ struct Progress: Hashable, Sendable {
     var lastSent: LogIndex { max(inFlight.last, next.previous) }
 
     /// Whether the window allows another message. One message is always allowed.
-    func hasRoom(bytes: Int, entries: Int) -> Bool {
+    func hasCapacity(bytes: Int, entries: Int) -> Bool {
         inFlight.isEmpty || (inFlight.bytes < bytes && inFlightEntries < entries)
     }
 

@@ -60,7 +60,7 @@ extension RaftServer {
         guard peers[position].progress.mayProbe(hasEntries: next <= lastIndex) else { return }
         if peers[position].progress.probeCarriesEntries, next <= lastIndex {
             let allowance = links.allowance(for: peers[position].uid, isProbe: true)
-            guard allowance > 0 else { return links.waitForRoom(for: peers[position].uid, next: next) }
+            guard allowance > 0 else { return links.waitForCapacity(for: peers[position].uid, next: next) }
             sendEntries(to: position, atMost: allowance, log: log, now: now, actions: &actions)
         } else {
             send(to: position, through: next.previous, bytes: 0, now: now, actions: &actions)
@@ -72,12 +72,12 @@ extension RaftServer {
     ) {
         var allowance: Int?
         while peers[position].progress.next <= lastIndex,
-            peers[position].progress.hasRoom(
+            peers[position].progress.hasCapacity(
                 bytes: window.bytes, entries: window.entries)
         {
             let left = allowance ?? links.allowance(for: peers[position].uid, isProbe: false)
             guard left > 0 else {
-                links.waitForRoom(for: peers[position].uid, next: peers[position].progress.next)
+                links.waitForCapacity(for: peers[position].uid, next: peers[position].progress.next)
                 break
             }
             guard let bytes = sendEntries(to: position, atMost: left, log: log, now: now, actions: &actions) else {

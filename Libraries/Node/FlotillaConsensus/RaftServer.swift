@@ -268,7 +268,7 @@ public struct RaftServer: Sendable {
     }
 
     /// Has the next flush send entries that have waited for room on a connection.
-    package mutating func linkHasRoom() { if role == .leader { needsFlush = true } }
+    package mutating func linkHasCapacity() { if role == .leader { needsFlush = true } }
 
     /// Like `flush`, but sends only as many entries as the connections allow.
     package mutating func flush(log: some LogExtents, links: some FollowerLinks, now: Instant, actions: inout Actions) {

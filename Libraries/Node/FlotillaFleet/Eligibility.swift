@@ -20,7 +20,7 @@ package struct Eligibility: Sendable {
         package var hasNamesake = false
         /// Whether it can store no more log entries at the moment.
         package var isFull = false
-        package var room = Room()
+        package var freeCapacity = FreeCapacity()
         /// What members that are still being copied to the node will add.
         package var reserved = MemberSize.zero
 
@@ -100,7 +100,7 @@ package struct Eligibility: Sendable {
     }
 
     private func verdict(for size: MemberSize, on node: Node) -> Verdict {
-        let (memory, disk, total) = (node.room.memory, node.room.disk, size + node.reserved)
+        let (memory, disk, total) = (node.freeCapacity.memory, node.freeCapacity.disk, size + node.reserved)
         // Even an empty member needs some memory.
         if let memory, max(1, total.memoryBytes) > memory.limit(for: size.memoryBytes) {
             return .refused(.lacks(.memory))
@@ -115,7 +115,7 @@ package struct Eligibility: Sendable {
     }
 }
 
-extension Room.Space {
+extension FreeCapacity.Space {
     /// Large members may use half of the reserve, so that a full fleet can replace a node. The rest is for small clusters.
     fileprivate func limit(for memberBytes: Int) -> Int {
         memberBytes <= smallBytes ? bytesWithReserve : freeBytes / 2 + bytesWithReserve / 2

@@ -47,7 +47,7 @@ extension Kernel {
     }
 
     /// How many bytes are reserved for requests that wait, for their reads and for their answers.
-    package var bytesForAnswers: Int { answerRoom.usedBytes }
+    package var bytesForAnswers: Int { answerBudget.usedBytes }
 
     /// Whether the node has a server of a cluster, running, stopped or lost.
     package func hasAnything(of cluster: ClusterID) -> Bool {

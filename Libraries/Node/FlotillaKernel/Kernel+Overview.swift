@@ -38,7 +38,7 @@ extension Kernel {
             servers: rest.prefix(count).map { $0.show() }, histograms: [commitLatency, disk.syncLatency],
             more: rest.count > count,
             dataDirectory: configuration.dataDirectory, zone: configuration.zone, release: .current)
-        result.room = room.capacity.room
+        result.freeCapacity = capacity.estimator.free
         return result
     }
 
@@ -71,7 +71,7 @@ extension Kernel {
             NamedValue("connections", UInt64(links.count)),
             NamedValue("plain_connections", UInt64(plainConnections)),
             NamedValue("memory_table_bytes", UInt64(clamping: entryMemory.bytes)),
-            NamedValue("answer_bytes", UInt64(answerRoom.usedBytes)),
+            NamedValue("answer_bytes", UInt64(answerBudget.usedBytes)),
             NamedValue("worst_peer_queued_bytes", UInt64(peers.map(queuedBytes).max() ?? 0)),
             NamedValue("event_loop_delay_nanoseconds", eventLoopLoad.worstDelay.wholeNanoseconds),
             NamedValue("out_of_room", isFull ? 1 : 0),
@@ -86,7 +86,7 @@ extension Kernel {
             NamedValue("clock_jumps_total", counters.clockJumps),
             NamedValue("segment_max_entries", UInt64(clamping: configuration.segmentMaxEntries)),
             NamedValue("segment_max_bytes", UInt64(clamping: configuration.segmentMaxBytes)),
-        ] + roomValues + catalogueValues + hostValues + walStatus.values
+        ] + capacityValues + catalogueValues + hostValues + walStatus.values
     }
 
     /// How many connections that are in use show nobody's certificate.

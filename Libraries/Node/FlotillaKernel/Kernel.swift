@@ -40,7 +40,7 @@ import NIOCore
 /// - `Connections`: the handshake, and frames in and out
 /// - `Sending`: how clusters share the connection to another node
 /// - `Answers`: how they share the memory for answers, and the work that waits for it
-/// - `Room`: how they share the node's memory and disk, and what is refused near a limit
+/// - `Capacity`: how they share the node's memory and disk space, and backpressure near a limit
 /// - `Access`: who may send them
 /// - `Peers`: other nodes, and whether they are up
 /// - `Fleet`: the roster of all nodes, their marks and format levels
@@ -155,7 +155,7 @@ public final class Kernel {
 
     // MARK: Answers
 
-    let answerRoom: AnswerRoom
+    let answerBudget: AnswerBudget
     var waitingWork = WaitingWork()
     var rechecks = Rechecks()
 
@@ -284,7 +284,7 @@ public final class Kernel {
     /// Maintains the files of all servers.
     private(set) lazy var logs = LogStore(host: KernelLogHost(kernel: self), settings: LogSettings(configuration))
     var disk: DiskHealth
-    var room: NodeRoom
+    var capacity: NodeCapacity
     /// Since when the node has no room for commands, on disk or in memory; `nil` while it has.
     var fullSince: Instant?
     /// Whether that has lasted for long enough that others should lead. Pings say so.
@@ -335,9 +335,9 @@ public final class Kernel {
         walStatus.lastBatch = recovered.start.lastBatch
         self.configuration = configuration
         storagePolicies = StoragePolicies(configuration)
-        room = NodeRoom(configuration)
+        capacity = NodeCapacity(configuration)
         entryMemory = EntryMemory(limit: configuration.memoryTableBytes)
-        answerRoom = AnswerRoom(limit: configuration.memoryPlan?.answers ?? .max)
+        answerBudget = AnswerBudget(limit: configuration.memoryPlan?.answers ?? .max)
         var registry = registry
         registry.register(hidden: Catalogue.self)
         self.registry = registry
@@ -380,7 +380,7 @@ public final class Kernel {
         for uid in recovered.deletedDirectories { start(.removeServer(keeping: nil), of: uid, .removal) }
         saveApprovals()
         updatePlanner()
-        updateRoom()
+        updateCapacity()
     }
 
     // MARK: Leadership

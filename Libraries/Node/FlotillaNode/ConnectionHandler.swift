@@ -24,7 +24,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     /// Whether the client is not read from, because it does not read its responses.
     private var isPaused = false { didSet { updateReading() } }
-    /// The length of the unfinished frame, if it needs the node's `UploadRoom`, and whether it still waits for that.
+    /// The length of the unfinished frame, if it needs the node's `UploadBudget`, and whether it still waits for that.
     private var uploadBytes = 0
     private var waitsForUpload = false
     private var uploadTimer: Scheduled<Void>?
@@ -43,7 +43,7 @@ final class ConnectionHandler: ChannelInboundHandler {
 
     func channelActive(context: ChannelHandlerContext) {
         self.context = context
-        guard dial != nil || runtime.hasRoom(forClient: false) else { return context.close(promise: nil) }
+        guard dial != nil || runtime.hasCapacity(forClient: false) else { return context.close(promise: nil) }
         context.channel.keepSendQueueShort()
         if dial == nil { context.channel.noticeVanishedHost() }
         let speaker = boundary?.name.map { Speaker.certified($0) } ?? .anybody
@@ -77,7 +77,7 @@ final class ConnectionHandler: ChannelInboundHandler {
             try? context.channel.syncOptions?.setOption(.maxMessagesPerRead, value: 1)
             try? context.channel.syncOptions?.setOption(.recvAllocator, value: AdaptiveRecvByteBufferAllocator())
         }
-        guard !runtime.hasRoom(forClient: true) else { return }
+        guard !runtime.hasCapacity(forClient: true) else { return }
         let reason = "the node has reached its connection limit, which follows from \(runtime.connectionLimit.cause)"
         refuse(FlotillaError(.refused, reason), context: context)
     }
@@ -110,7 +110,7 @@ final class ConnectionHandler: ChannelInboundHandler {
     }
 
     private func reserveUpload(_ length: Int) {
-        let bytes = length > UploadRoom<ConnectionHandler>.freeBytes ? min(length, Limits.frameBytes) : 0
+        let bytes = length > UploadBudget<ConnectionHandler>.freeBytes ? min(length, Limits.frameBytes) : 0
         guard bytes > 0 || uploadBytes > 0 else { return }
         uploadBytes = bytes
         waitsForUpload = bytes > 0

@@ -273,7 +273,7 @@ public final class FlotillaNode: Service {
             if let access = files.access { created.enforce(access) }
             created.showSecurity()
             created.resources = ResourceWatch(of: created, configuration, storage, threads, on: loop)
-            created.uploads = configuration.kernel.memoryPlan.map { UploadRoom(limit: $0.uploads) }
+            created.uploads = configuration.kernel.memoryPlan.map { UploadBudget(limit: $0.uploads) }
             created.start()
         }.get()
         try await listener.setOption(.autoRead, value: true).get()

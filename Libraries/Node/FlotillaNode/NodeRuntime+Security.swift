@@ -47,7 +47,9 @@ extension NodeRuntime {
         let pipeline = channel.pipeline.syncOperations
         guard let security else { return try pipeline.addHandler(ConnectionHandler(runtime: self, dial: nil)) }
         // Otherwise those of whom nothing is known would keep out others.
-        guard hasRoom(forClient: false) || security.handshakes.makeRoom() else { throw ChannelError.ioOnClosedChannel }
+        guard hasCapacity(forClient: false) || security.handshakes.makeRoom() else {
+            throw ChannelError.ioOnClosedChannel
+        }
         let name = kernel.name
         let refusal = FlotillaError(.forbidden, "node \(name) takes encrypted connections only: set certs-dir")
         let policy = ConnectionGate.Policy(

@@ -39,7 +39,7 @@ final class NodeRuntime {
     var resourceValues: [NamedValue] = [] { didSet { kernel.hostValues = securityValues + resourceValues } }
     var resources: ResourceWatch?
     /// `nil` without a memory limit.
-    var uploads: UploadRoom<ConnectionHandler>?
+    var uploads: UploadBudget<ConnectionHandler>?
     private var connections: [LinkID: ConnectionHandler] = [:]
     private(set) var connectionLimit: ConnectionLimit
     private var isTurnScheduled = false
@@ -115,7 +115,7 @@ final class NodeRuntime {
     var connectionCount: Int { connections.count }
 
     /// Whether the node can have one more connection, or the client at the other end of a new one.
-    func hasRoom(forClient isClient: Bool) -> Bool {
+    func hasCapacity(forClient isClient: Bool) -> Bool {
         let count = connections.count + (security?.handshakes.count ?? 0) + (isClient ? 0 : 1)
         if connectionLimit.allows(count, withNewClient: isClient) { return true }
         if connectionLimit.isWarningDue(Self.now) {

@@ -66,7 +66,7 @@ final class ResourceWatch {
             use.values + [NamedValue("max_connections", UInt64(runtime.connectionLimit.mostWithClients))]
         let disk = use.dataDisk.map { (Int(clamping: $0.bytes), Int(clamping: $0.freeBytes)) }
         runtime.kernel.measured(SystemReading(residentBytes: resident, disk: disk))
-        log(runtime.kernel.lackOfRoom, to: runtime.logger)
+        log(runtime.kernel.capacityShortage, to: runtime.logger)
         let isChanging = abs(counted - last.counted) + abs((resident ?? 0) - last.resident) > 256 << 10
         last = (counted, resident ?? 0)
         next = loop.assumeIsolated().scheduleTask(in: .milliseconds(isChanging ? 100 : 1_000)) { self.measure() }

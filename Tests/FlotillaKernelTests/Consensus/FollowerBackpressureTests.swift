@@ -124,9 +124,9 @@ import Testing
     }
 
     @Test func `entries of the same turn count against the limit`() {
-        #expect(!fleet[full].kernel.isShortOfRoom)
+        #expect(!fleet[full].kernel.needsBackpressure)
         fleet[full].kernel.open.bytes = ByteBuffer(repeating: 0, count: Self.limit)
-        #expect(fleet[full].kernel.isShortOfRoom)
+        #expect(fleet[full].kernel.needsBackpressure)
     }
 
     /// With one command the leader is sending without waiting for replies. With more it has a probe in flight.

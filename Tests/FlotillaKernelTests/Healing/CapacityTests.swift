@@ -41,7 +41,7 @@ struct CapacityTests {
     private func fill(_ name: String, _ megabytes: Int64, on nodes: [Int], in fleet: KernelFleet) throws {
         try fleet.create(name, size: nodes.count, on: nodes)
         let leader = try #require(fleet.leader(of: name))
-        let command = RoomRig.encoded(Counter.Command(amount: megabytes))
+        let command = CapacityRig.encoded(Counter.Command(amount: megabytes))
         _ = fleet.client(of: fleet[leader]).submit([command], to: try #require(fleet.server(name, on: leader)).uid)
         fleet.run(milliseconds: 300)
     }

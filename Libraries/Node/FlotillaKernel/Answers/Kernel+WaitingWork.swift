@@ -12,7 +12,7 @@ extension Kernel {
 
     /// Whether work may run without waiting.
     func mayRun(needing need: WaitingWork.Need, in flow: Int, on link: Link?) -> Bool {
-        budget.allowsStep(of: flow) && link?.hasRoom(for: flow) != false && answerRoom.meets(need, of: flow)
+        budget.allowsStep(of: flow) && link?.hasCapacity(for: flow) != false && answerBudget.meets(need, of: flow)
             && !waitingWork.hasWork(before: need, of: flow, on: link)
     }
 
@@ -25,10 +25,10 @@ extension Kernel {
         needing need: WaitingWork.Need, in flow: Int, on link: Link?, bytes: Int = 0,
         run: @escaping () -> Bool, refuse: @escaping (FlotillaError) -> Void
     ) {
-        guard need == .nothing || answerRoom.admitsRequest(of: bytes, flow: flow) else {
+        guard need == .nothing || answerBudget.admitsRequest(of: bytes, flow: flow) else {
             return refuse(FlotillaError(.busy, "too many requests are waiting on \(identity.name)"))
         }
-        answerRoom.chargeRequest(of: bytes, flow: flow)
+        answerBudget.chargeRequest(of: bytes, flow: flow)
         let item = WaitingWork.Item(bytes: bytes, deadline: now + Self.workPatience, run: run, refuse: refuse)
         waitingWork.add(item, needing: need, to: flow, on: link)
         wakeOrBlock(flow)
@@ -53,7 +53,7 @@ extension Kernel {
         }
         let began = stopwatch()
         work(self)
-        answerRoom.chargeOutput(on: link, to: flow)
+        answerBudget.chargeOutput(on: link, to: flow)
         endStep(of: server, since: began)
     }
 
@@ -62,13 +62,13 @@ extension Kernel {
         if canWork(flow) { budget.wake(flow) } else if waitingWork.hasWork(flow) { waitingWork.block(flow) }
     }
 
-    private func canWork(_ flow: Int) -> Bool { waitingWork.hasWork(flow) { answerRoom.meets($0, of: flow) } }
+    private func canWork(_ flow: Int) -> Bool { waitingWork.hasWork(flow) { answerBudget.meets($0, of: flow) } }
 
     /// - Returns: whether a step has run.
     func runWaitingWork(of flow: Int) -> Bool {
-        let room = answerRoom
+        let answers = answerBudget
         let lane = waitingWork.takeLane(
-            of: flow, where: { room.meets($0, of: flow) }, stall: { room.chargeOutput(on: $0, to: flow) })
+            of: flow, where: { answers.meets($0, of: flow) }, stall: { answers.chargeOutput(on: $0, to: flow) })
         guard let lane, let item = lane.items.first else { return false }
         let began = stopwatch()
         let isGivenUp = lane.link.map { !$0.isOpen || item.deadline <= now } ?? false
@@ -77,9 +77,9 @@ extension Kernel {
         }
         if isGivenUp || item.run() {
             lane.items.removeFirst()
-            room.releaseRequest(of: item.bytes, flow: flow)
+            answers.releaseRequest(of: item.bytes, flow: flow)
         }
-        if let link = lane.link { room.chargeOutput(on: link, to: flow) }
+        if let link = lane.link { answers.chargeOutput(on: link, to: flow) }
         waitingWork.putBack(lane)
         endStep(of: servers[flow: flow], since: began)
         return true
@@ -88,18 +88,18 @@ extension Kernel {
     /// Refuses the work of a server that leaves the tables.
     func refuseWaitingWork(of server: HostedServer, _ error: FlotillaError) {
         for item in waitingWork.takeAll(of: server.flow) {
-            answerRoom.releaseRequest(of: item.bytes, flow: server.flow)
+            answerBudget.releaseRequest(of: item.bytes, flow: server.flow)
             item.refuse(error)
         }
     }
 
     /// Wakes the flows that have got the room that they were waiting for.
     func resumeWaitingWork() {
-        guard answerRoom.settle() || waitingWork.mayUnblockMore else { return }
+        guard answerBudget.settle() || waitingWork.mayUnblockMore else { return }
         waitingWork.resumeLanes()
         let flows = waitingWork.blockedFlows(atMost: Self.flowsWokenPerTurn) { flow in
             let hasEntries = servers[flow: flow].map(hasMoreToApply) ?? false
-            return canWork(flow) || answerRoom.admitsReplies(of: flow) && (hasEntries || !waitingWork.hasWork(flow))
+            return canWork(flow) || answerBudget.admitsReplies(of: flow) && (hasEntries || !waitingWork.hasWork(flow))
         }
         waitingWork.unblock(flows, areAll: flows.count < Self.flowsWokenPerTurn)
         for flow in flows { budget.wake(flow) }
@@ -107,8 +107,8 @@ extension Kernel {
 
     /// While room is short, closes the connections of clients that have stopped reading, the largest first.
     func closeStalledClients() {
-        guard answerRoom.isShort, waitingWork.waitsForRoom else { return }
-        let stalled = answerRoom.links.filter {
+        guard answerBudget.isShort, waitingWork.waitsForCapacity else { return }
+        let stalled = answerBudget.links.filter {
             $0.isOpen && $0.isStalled(for: configuration.suspicionCeiling, at: now)
         }
         // A share of them with each check, so that thousands are gone within seconds.
@@ -121,7 +121,7 @@ extension Kernel {
     }
 }
 
-extension AnswerRoom {
+extension AnswerBudget {
     fileprivate func meets(_ need: WaitingWork.Need, of flow: Int) -> Bool {
         switch need {
         case .nothing: true

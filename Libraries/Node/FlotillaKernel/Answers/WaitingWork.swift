@@ -33,7 +33,7 @@ struct WaitingWork {
         fileprivate init(_ key: Key, link: Link?) { (self.key, self.link) = (key, link) }
 
         /// The work of a closed connection goes on, to be dropped.
-        fileprivate var isStalled: Bool { link.map { $0.isOpen && !$0.hasRoom(for: key.flow) } ?? false }
+        fileprivate var isStalled: Bool { link.map { $0.isOpen && !$0.hasCapacity(for: key.flow) } ?? false }
     }
 
     fileprivate struct Key: Hashable {
@@ -56,7 +56,7 @@ struct WaitingWork {
     private func place(_ flow: Int, _ need: Need) -> Int { flow * Self.needs.count + need.rawValue }
 
     var isEmpty: Bool { lanes.isEmpty }
-    var waitsForRoom: Bool { !stalled.isEmpty || !blocked.isEmpty }
+    var waitsForCapacity: Bool { !stalled.isEmpty || !blocked.isEmpty }
 
     /// Whether new work would overtake some that waits.
     func hasWork(before need: Need, of flow: Int, on link: Link?) -> Bool {

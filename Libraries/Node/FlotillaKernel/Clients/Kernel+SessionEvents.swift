@@ -87,7 +87,7 @@ extension Kernel {
             let frame = SessionEvents(server: server.uid, session: session, events: Array(part))
             link.write { $0.writeFrame(.sessionEvents) { frame.encode(into: &$0) } }
         }
-        answerRoom.chargeOutput(on: link, to: server.flow)
+        answerBudget.chargeOutput(on: link, to: server.flow)
         server.counters.sessionEvents += UInt64(events.count)
         markDirty(link)
     }

@@ -36,7 +36,7 @@ extension Kernel {
     private func refusalOfSession(by server: HostedServer, on link: LinkID) -> FlotillaError? {
         guard let link = links[link] else { return FlotillaError(.unreachable, "the connection was closed") }
         if let refusal = refusalOfClients(by: server)
-            ?? refusalForRoom(by: server, on: link, count: 1, bytes: EntryHeader.byteCount)
+            ?? refusalForBackpressure(by: server, on: link, count: 1, bytes: EntryHeader.byteCount)
         {
             return refusal
         }

@@ -63,7 +63,7 @@ extension Kernel {
         try check(member, of: request)
         let size = try admit(request)
         let server = try make(member, of: request, insteadOf: existing)
-        room.reservations.add(size, for: server.uid, at: now)
+        capacity.reservations.add(size, for: server.uid, at: now)
         return server
     }
 

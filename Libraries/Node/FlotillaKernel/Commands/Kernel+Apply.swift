@@ -51,7 +51,7 @@ extension Kernel {
         server.commitLatencyTimer.applied(through: server.applied, at: now, into: &commitLatency)
         if !server.isPlain || !effects.list.isEmpty { followUp(effects, of: server) }
         if isCompared, server.failure == nil { compare(server) }
-        if let plan = room.capacity.plan { haltIfTooLarge(server, plan) }
+        if let plan = capacity.estimator.plan { haltIfTooLarge(server, plan) }
         takeSnapshotIfDue(of: server)
         return server.applied < target && hasMoreToApply(server)
     }
@@ -59,7 +59,7 @@ extension Kernel {
     /// Whether there is time to apply entries, and room for their replies. If not, the server waits for that.
     @inline(__always)
     private func mayApplyNow(_ server: HostedServer) -> Bool {
-        guard answerRoom.admitsReplies(of: server.flow) else {
+        guard answerBudget.admitsReplies(of: server.flow) else {
             waitingWork.block(server.flow)
             return false
         }

@@ -63,7 +63,7 @@ extension Kernel {
         in items: ByteBuffer, count: Int, at version: MachineVersion, of server: HostedServer, on link: Link
     ) -> [Int: FlotillaError] {
         let bytes = items.readableBytes
-        let noRoom = room.gate.isNearLimit(adding: bytes) ? refusalOfGrowth(by: bytes, of: server, on: link) : nil
+        let noRoom = capacity.gate.isNearLimit(adding: bytes) ? refusalOfGrowth(by: bytes, of: server, on: link) : nil
         guard noRoom != nil || mustRehearse(for: server) else { return [:] }
         let commands = Self.commands(in: items, count: count)
         var refusals: [Int: FlotillaError] = [:]

@@ -74,7 +74,7 @@ extension Kernel {
                     link.openCommandBytes -= next.bytes
                 }
             }
-            answerRoom.chargeOutput(on: link, to: server.flow)
+            answerBudget.chargeOutput(on: link, to: server.flow)
             markDirty(link)
         }
     }

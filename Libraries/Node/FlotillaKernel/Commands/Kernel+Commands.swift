@@ -24,7 +24,7 @@ extension Kernel {
             return try refuse(items, count: count, server: uid, error, on: link)
         }
         if let refusal = refusalOfCommands(by: server)
-            ?? refusalForRoom(by: server, on: link, count: count, bytes: items.readableBytes)
+            ?? refusalForBackpressure(by: server, on: link, count: count, bytes: items.readableBytes)
         {
             // The client sends commands again in the order in which they are rejected.
             if refusal.code != .busy { reject(entryMemory.drain(&server.delayed), by: server, refusal) }
@@ -81,7 +81,7 @@ extension Kernel {
         let check = commandCheck(of: server)
         var intake = Intake(
             items: items, check: check, knowsSessions: knowsSessions(server),
-            refusals: mustRehearse(for: server) || room.gate.isNearLimit(adding: items.readableBytes)
+            refusals: mustRehearse(for: server) || capacity.gate.isNearLimit(adding: items.readableBytes)
                 ? refusals(in: items, count: count, at: check.version, of: server, on: link) : nil)
         let time = entryTime(for: server)
         let term = server.core.term
@@ -92,10 +92,11 @@ extension Kernel {
                 let rest = bytes.count - position
                 let left = count - intake.refused.count - (index - first)
                 let more = left * (EntryHeader.byteCount - CommandBatch.itemByteCount)
-                let room = max(min(rest + more, Limits.appendBytes), nextEntryLength(in: bytes, at: position))
-                openBatch(of: server, at: index, reserving: min(room, Limits.appendBytes))
+                let batchBytes = max(min(rest + more, Limits.appendBytes), nextEntryLength(in: bytes, at: position))
+                openBatch(of: server, at: index, reserving: min(batchBytes, Limits.appendBytes))
                 encode(
-                    bytes, &position, from: &index, through: index + (left - 1), room: room, term: term, time: time,
+                    bytes, &position, from: &index, through: index + (left - 1), batchBytes: batchBytes, term: term,
+                    time: time,
                     into: server, link: link, &intake)
             }
         }
@@ -107,7 +108,7 @@ extension Kernel {
             server.counters.commands += UInt64(taken)
             server.commitLatencyTimer.appended(through: first + (taken - 1), count: taken, at: now)
             server.counters.commandBytes += UInt64(position)
-            if intake.refused.isEmpty { room.gate.charge(position) }
+            if intake.refused.isEmpty { capacity.gate.charge(position) }
         }
         if !intake.appended.isEmpty { answerAppended(intake.appended, of: server, to: link) }
         server.counters.rejectedCommands += UInt64(intake.refused.count)
@@ -212,7 +213,7 @@ extension Kernel {
 
     private func encode(
         _ bytes: UnsafeRawBufferPointer, _ position: inout Int, from index: inout LogIndex, through last: LogIndex,
-        room: Int, term: Term, time: UInt64, into server: HostedServer, link: Link, _ intake: inout Intake
+        batchBytes: Int, term: Term, time: UInt64, into server: HostedServer, link: Link, _ intake: inout Intake
     ) {
         let machine = server.machine
         let (knowsSessions, hasRefusals, mark) = (
@@ -224,7 +225,7 @@ extension Kernel {
         var found: ItemFault?
         var last = last
         let limit = configuration.commandBytes
-        open.bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: room) { output in
+        open.bytes.writeWithUnsafeMutableBytes(minimumWritableBytes: batchBytes) { output in
             guard let source = bytes.baseAddress, let target = output.baseAddress else { return 0 }
             var used = 0
             while start + taken <= last {
@@ -240,7 +241,7 @@ extension Kernel {
                 }
                 guard length <= limit else { break }
                 let entryLength = EntryHeader.byteCount + length
-                if used + entryLength > room { break }
+                if used + entryLength > batchBytes { break }
                 let body = UnsafeRawBufferPointer(start: item + CommandBatch.itemByteCount, count: length)
                 let checksum = UInt32(littleEndian: item.loadUnaligned(fromByteOffset: 4, as: UInt32.self))
                 guard Checksum.crc32c(body) == checksum else {

@@ -22,14 +22,14 @@ extension Kernel {
             return false
         }
         // These commands were accepted, so they are not rejected now: housekeeping notices when there is room again.
-        guard hasRoomForLowPriority, isVersionKnown(to: server),
+        guard hasCapacityForLowPriority, isVersionKnown(to: server),
             !isAnyPeerFull || refusalForFullMembers(of: server) == nil
         else { return false }
         append(all ? .max : Self.lowPriorityPerTurn, from: \.lowPriority, of: server)
         return server.lowPriority.first.map { !isBehindDelayed($0, of: server) } ?? false
     }
 
-    var hasRoomForLowPriority: Bool {
+    var hasCapacityForLowPriority: Bool {
         entryMemory.fits() && !walStatus.limitReached && !walStatus.diskFull && !isStopping
     }
 

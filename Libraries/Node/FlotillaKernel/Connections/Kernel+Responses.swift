@@ -21,7 +21,7 @@ extension Kernel {
     func respond(_ response: ClientResponse, from server: HostedServer, to ticket: RequestTicket) {
         guard let link = links[ticket.link] else { return }
         respond(response, to: link, correlation: ticket.correlation)
-        answerRoom.chargeOutput(on: link, to: server.flow)
+        answerBudget.chargeOutput(on: link, to: server.flow)
     }
 
     /// Gives one answer to all requests that were taken from a `WaitList`.

@@ -73,7 +73,7 @@ public final class Link {
     private var handedBytes = 0
     /// Since when the socket has taken nothing of the backlog.
     private var stalledSince: Instant?
-    var account = AnswerRoom.Account()
+    var account = AnswerBudget.Account()
     /// Whether the kernel still has the connection.
     fileprivate(set) var isOpen = true
     /// The features in the hello of the other side.
@@ -82,8 +82,8 @@ public final class Link {
     /// Whether so much is unsent that no more answers are made for this connection. An owner that does not call
     /// `Kernel.socketHolds` may set it.
     public var isChoked: Bool {
-        get { unsentBytes >= AnswerRoom.connectionBytes }
-        set { backlog = newValue ? AnswerRoom.connectionBytes : 0 }
+        get { unsentBytes >= AnswerBudget.connectionBytes }
+        set { backlog = newValue ? AnswerBudget.connectionBytes : 0 }
     }
     /// Whether the link waits for `drain`, in `Kernel.output.links` or with the owner.
     var isDirty = false
@@ -203,8 +203,8 @@ public final class Link {
     var unsentBytes: Int { backlog + completeBytes + tail.readableBytes }
 
     /// Whether a flow may add an answer. Requests about the node don't wait behind a client's own bulk reads.
-    func hasRoom(for flow: Int) -> Bool {
-        flow == TurnBudget.nodeFlow ? unsentBytes < 8 * AnswerRoom.connectionBytes : !isChoked
+    func hasCapacity(for flow: Int) -> Bool {
+        flow == TurnBudget.nodeFlow ? unsentBytes < 8 * AnswerBudget.connectionBytes : !isChoked
     }
 
     func noteBacklog(_ bytes: Int, at now: Instant) {

@@ -147,7 +147,7 @@ extension Kernel {
             return
         }
         server.counters.appendsReceived += 1
-        guard let taken = isShortOfRoom ? admit(append, rest, for: server) : append else {
+        guard let taken = needsBackpressure ? admit(append, rest, for: server) : append else {
             let notice = CommitNotice(term: append.term, commitIndex: append.commitIndex)
             return step(server, .message(.commitNotice(notice), from: address.sender))
         }

@@ -21,9 +21,9 @@ struct HeldBack {
 /// refuses new ones while no majority has room.
 extension Kernel {
     /// Whether followers may have to hold commands back. One turn may bring many messages, which gather in the open batch.
-    var isShortOfRoom: Bool {
+    var needsBackpressure: Bool {
         entryMemory.needsReserve(for: open.bytes.readableBytes) || walStatus.limitReached || walStatus.diskFull
-            || room.backlog.isFull
+            || capacity.backlog.isFull
     }
 
     /// The part of a message that a follower takes; `nil` if that has nothing new.
@@ -34,7 +34,7 @@ extension Kernel {
         let last = server.core.lastIndex
         // The leader must learn that it is stale, or where the logs match.
         guard append.term >= server.core.term, append.previousIndex <= last, last < append.lastIndex,
-            !hasRoomForEntries(of: server), !isNeeded(server, by: append)
+            !hasCapacityForEntries(of: server), !isNeeded(server, by: append)
         else { return append }
         var taken = append
         taken.count = Self.countBeforeNewCommand(append, entries, after: last)
@@ -48,15 +48,15 @@ extension Kernel {
 
     /// Asks the leader for the commands that a follower has held back, if it has room by now.
     func requestHeldBackEntries(of server: HostedServer) {
-        guard server.heldBack != nil, !isShortOfRoom else { return }
+        guard server.heldBack != nil, !needsBackpressure else { return }
         server.heldBack = nil
         var actions = takeScratch()
         server.core.requestEntries(actions: &actions)
         perform(&actions, for: server)
     }
 
-    private func hasRoomForEntries(of server: HostedServer) -> Bool {
-        guard !walStatus.limitReached, !walStatus.diskFull, !room.backlog.isFull else { return false }
+    private func hasCapacityForEntries(of server: HostedServer) -> Bool {
+        guard !walStatus.limitReached, !walStatus.diskFull, !capacity.backlog.isFull else { return false }
         if entryMemory.bytes <= memoryLimit(for: server) { return true }
         guard !entryMemory.isFarOverLimit else { return false }
         // A flush may free memory in a moment, and the leader would have to send all of it again.

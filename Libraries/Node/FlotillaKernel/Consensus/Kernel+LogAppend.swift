@@ -104,7 +104,7 @@ extension Kernel {
     ) {
         entryMemory.append(bytes, first: first, count: count, to: server.table)
         noteTail(of: server, after: bytes.readableBytes)
-        room.backlog.add(bytes.readableBytes)
+        capacity.backlog.add(bytes.readableBytes)
         let written = bytes.readableBytes < MemoryTable.smallBatchBytes ? recordBytes.copy(bytes) : bytes
         output.records.append(
             .entries(

@@ -30,9 +30,11 @@ extension Kernel {
             node.comingLevel = fleetLevel
         }
         if id == identity.id {
-            (node.room, node.reserved, node.isFull) = (room.capacity.room, room.reservations.outstanding, isFull)
+            (node.freeCapacity, node.reserved, node.isFull) = (
+                capacity.estimator.free, capacity.reservations.outstanding, isFull
+            )
         } else if let peer = peersByID[id], peer.isUp {
-            (node.room, node.machines, node.isFull) = (peer.room, peer.machines, peer.isFull)
+            (node.freeCapacity, node.machines, node.isFull) = (peer.freeCapacity, peer.machines, peer.isFull)
             node.hasNamesake = cluster.flatMap { peer.namesakes[$0]?.holder } != nil
         }
         return node
@@ -42,7 +44,7 @@ extension Kernel {
     ///
     /// - Returns: the capacity that must be reserved for the server.
     func admit(_ request: PeerMessage.StartServer) throws(FlotillaError) -> MemberSize {
-        updateOwnRoom()
+        updateOwnCapacity()
         var own = facts(about: identity.id, named: identity.name)
         guard !request.name.isCatalogue else {
             // A leaving node may have to coordinate a census.
@@ -64,7 +66,7 @@ extension Kernel {
 
     /// A reservation ends when the member has applied the entry that added it, or when the member has lost its leader.
     func updateReservations() {
-        var reservations = room.reservations
+        var reservations = capacity.reservations
         reservations.update(at: now) { uid in
             guard let server = servers[uid], !server.core.isRemoved, server.failure == nil,
                 server.core.committedConfiguration.member(uid) == nil
@@ -72,6 +74,6 @@ extension Kernel {
             else { return nil }
             return (size(of: server), hasLeader: server.core.leader != nil)
         }
-        room.reservations = reservations
+        capacity.reservations = reservations
     }
 }

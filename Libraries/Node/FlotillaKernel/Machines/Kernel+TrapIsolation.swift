@@ -69,7 +69,7 @@ extension Kernel {
                 }
                 answers.append(answer)
                 bytes += answer.bytes.readableBytes
-                if bytes >= AnswerRoom.connectionBytes || timer.isOver(by: stopwatch) { return }
+                if bytes >= AnswerBudget.connectionBytes || timer.isOver(by: stopwatch) { return }
             }
         }
         if !hasSurvived {

@@ -233,7 +233,7 @@ extension Kernel {
         var ping = PeerMessage.Ping(
             sequence: sequence, digest: peer.digest, count: UInt32(peer.sharedServers.count),
             lastBatch: walStatus.lastBatch, isFull: isFull, wallClock: wallClock, program: program)
-        ping.room = room.capacity.room
+        ping.freeCapacity = capacity.estimator.free
         return ping
     }
 
@@ -242,7 +242,7 @@ extension Kernel {
         peer.lastBatch = max(peer.lastBatch, ping.lastBatch)
         peer.isFull = ping.isFull ?? false
         if peer.isFull { peer.lastFull = now }
-        peer.room = ping.room
+        peer.freeCapacity = ping.freeCapacity
         // After a long way the clock seems to be behind. That does no harm: it never puts a log ahead.
         peer.wallClock = ping.wallClock.map { ClockReading($0, at: now) }
         peer.features.notePing(ping)

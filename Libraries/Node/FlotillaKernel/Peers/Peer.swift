@@ -83,7 +83,7 @@ final class Peer {
     /// Whether it has no room for commands.
     var isFull = false
     /// How much its clusters may grow.
-    var room = Room()
+    var freeCapacity = FreeCapacity()
     /// When it has last said that it has no room; `nil` if it never has.
     var lastFull: Instant?
     /// Its wall clock; `nil` if it has not sent that.

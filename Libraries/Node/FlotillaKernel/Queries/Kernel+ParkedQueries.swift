@@ -37,7 +37,7 @@ extension Kernel {
         var parked = ticket.part(later, correlation: correlation, after: nil)
         parked.isWatch = true
         parked.deadline = min(ticket.deadline, now + Self.parkingTime)
-        guard server.reads.hasRoom(for: parked) else { return false }
+        guard server.reads.hasCapacity(for: parked) else { return false }
         server.reads.park(parked, checkedAt: server.applied)
         trackTimeouts(of: server)
         return true

@@ -41,14 +41,14 @@ extension Kernel {
             guard let entry = ticket.after, entry.index > server.applied else { return answer(ticket, from: server) }
             var ticket = ticket
             ticket.isWatch = true
-            guard server.reads.hasRoom(for: ticket) else {
+            guard server.reads.hasCapacity(for: ticket) else {
                 return refuse(ticket, of: server, FlotillaError(.busy, "too many queries are waiting"))
             }
             server.reads.wait(ticket, until: entry.index)
             trackTimeouts(of: server)
         case .consistent:
             if let refusal = refusalToWait(ticket, for: server) { return refuse(ticket, of: server, refusal) }
-            guard server.reads.hasRoom(for: ticket) else {
+            guard server.reads.hasCapacity(for: ticket) else {
                 return refuse(ticket, of: server, FlotillaError(.busy, "too many consistent queries are waiting"))
             }
             server.counters.consistentQueries += count

@@ -162,7 +162,7 @@ extension Kernel {
             buffer.setInteger(UInt32(length), at: start + 16, endianness: .little)
             return 1
         }
-        answerRoom.chargeOutput(on: link, to: server.flow)
+        answerBudget.chargeOutput(on: link, to: server.flow)
         guard let excess else { return }
         let reason = "the result has \(excess) bytes, the limit is \(Self.answerBytesMax)"
         reject([correlation], server: server.uid, FlotillaError(.tooLarge, reason), on: link)

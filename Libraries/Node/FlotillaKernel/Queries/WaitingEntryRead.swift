@@ -46,7 +46,7 @@ struct WaitingEntryRead {
     /// About how much memory it holds while it waits. A machine mostly keeps a key for each entry.
     var estimatedBytes: Int {
         let query = if case .query(let query) = reader { query.query.readableBytes } else { 0 }
-        return AnswerRoom.requestBytes + query + 64 * pending.indexes.count
+        return AnswerBudget.requestBytes + query + 64 * pending.indexes.count
     }
 
     var isOfQuery: Bool { if case .query = reader { true } else { false } }

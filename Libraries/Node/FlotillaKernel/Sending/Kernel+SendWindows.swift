@@ -21,7 +21,7 @@ extension Kernel {
 
     /// Whether bulk data waits that could be sent once this turn's output is.
     var hasBulkToSend: Bool {
-        peers.contains { !$0.window.isIdle && $0.window.hasRoom(unsent: $0.link?.backlog ?? 0) }
+        peers.contains { !$0.window.isIdle && $0.window.hasCapacity(unsent: $0.link?.backlog ?? 0) }
     }
 
     /// Adds bulk data to the connections that have room. The owner may call it again after it has sent a turn's output.
@@ -50,7 +50,7 @@ extension Kernel {
     private func resumeSending(of server: HostedServer) {
         guard server.core.role == .leader else { return }
         seal(server)
-        server.core.linkHasRoom()
+        server.core.linkHasCapacity()
         flush(server)
         // An offer of a snapshot has timeouts.
         updateTracking(of: server)
@@ -87,7 +87,7 @@ struct ServerLinks: FollowerLinks {
         return isProbe && peer.isFull ? min(bytes, 1) : bytes
     }
 
-    func waitForRoom(for follower: ServerUID, next: LogIndex) {
+    func waitForCapacity(for follower: ServerUID, next: LogIndex) {
         guard let peer = server.peer(of: follower), !peer.window.isWaiting(server.flow) else { return }
         let (table, share) = (server.table, SendWindow.smallestShare)
         // Measuring takes time, and many entries are not few bytes.

@@ -33,7 +33,7 @@ struct SendWindow {
 
     func isWaiting(_ flow: Int) -> Bool { servers.contains(flow) }
 
-    func hasRoom(unsent: Int) -> Bool { unsent < limit }
+    func hasCapacity(unsent: Int) -> Bool { unsent < limit }
 
     /// How many bytes of entries a server may send now.
     @inline(__always)
@@ -55,7 +55,7 @@ struct SendWindow {
 
     /// Begins a turn, which `endTurn` must end; `nil` if there is no room, or nothing waits.
     mutating func nextTurn(unsent: Int) -> Turn? {
-        guard hasRoom(unsent: unsent) else { return nil }
+        guard hasCapacity(unsent: unsent) else { return nil }
         if leadOfChunks == 0 || servers.isEmpty, let chunk = chunks.popFirst() { return .chunk(chunk) }
         guard let flow = servers.next() else { return nil }
         current = (flow, min(limit, max(Self.smallestShare, (limit - unsent) / (servers.count + 1))))

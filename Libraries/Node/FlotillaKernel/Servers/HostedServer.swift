@@ -199,9 +199,9 @@ package final class HostedServer {
 
     init(
         slot: Int, creation: ServerCreation, core: RaftServer, machine: HostedMachine, log: ServerLog,
-        restart: RestartPoint, answerRoom: AnswerRoom
+        restart: RestartPoint, answerBudget: AnswerBudget
     ) {
-        reads = WaitingReads(flow: Self.flow(ofSlot: slot), room: answerRoom)
+        reads = WaitingReads(flow: Self.flow(ofSlot: slot), budget: answerBudget)
         self.slot = slot
         self.creation = creation
         uid = creation.uid

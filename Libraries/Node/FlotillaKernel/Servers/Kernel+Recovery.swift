@@ -10,7 +10,7 @@ import NIOCore
 extension Kernel {
     /// With a memory limit, small states come first, so that a large one can't keep them out.
     func inOrderOfRecovery(_ servers: [RecoveredServer]) -> [RecoveredServer] {
-        guard room.capacity.plan != nil else { return servers }
+        guard capacity.estimator.plan != nil else { return servers }
         return servers.sorted { $0.files?.snapshots.newestBytes ?? 0 < $1.files?.snapshots.newestBytes ?? 0 }
     }
 
@@ -135,7 +135,7 @@ extension Kernel {
         core.setLastChoice(willingness != .willing, now: now)
         let server = HostedServer(
             slot: servers.nextSlot, creation: creation, core: core, machine: machine, log: log,
-            restart: restart, answerRoom: answerRoom)
+            restart: restart, answerBudget: answerBudget)
         server.mayTrap = !registry.isProven(creation.machine)
         servers.insert(server)
         measureState(of: server)

@@ -93,8 +93,8 @@ extension Kernel {
     /// Takes a server out of the lists of the kernel and of its peers.
     func removeFromLists(_ server: HostedServer) {
         stopSharing(server)
-        room.states.remove(server.slot)
-        room.halted.remove(server.slot)
+        capacity.states.remove(server.slot)
+        capacity.halted.remove(server.slot)
         serversWithLostMembers.removeAll { $0 === server }
         endingServers.removeAll { $0 === server }
         links.forget(server)

@@ -197,7 +197,7 @@ extension Kernel {
         let standIn = HostedServer(
             slot: server.slot, creation: server.creation, core: recoveredCore(of: server),
             machine: AbsentMachine(), log: ServerLog(succeeding: server.log, isStarting: false),
-            restart: restartPoint(of: server), answerRoom: answerRoom)
+            restart: restartPoint(of: server), answerBudget: answerBudget)
         standIn.isStopped = true
         standIn.applied = server.applied
         standIn.appliedTerm = server.appliedTerm
@@ -296,7 +296,7 @@ extension Kernel {
         stopped.remove(standIn.uid)
         standIn.isDeleted = true
         servers.replace(standIn, with: nil)
-        room.states.remove(standIn.slot)
+        capacity.states.remove(standIn.slot)
         let (machine, failure) = makeMachineOrFail(for: standIn.creation, next: standIn.applied.next)
         let server = host(
             standIn.creation, machine: machine, state: standIn.core.stateToRecover,

@@ -33,7 +33,7 @@ struct WaitingReads {
     }
 
     private let flow: Int
-    private let room: AnswerRoom
+    private let budget: AnswerBudget
 
     /// Tickets without a read index yet, by the token that the consensus knows them by.
     private var asked: [UInt64: Ticket] = [:]
@@ -44,7 +44,7 @@ struct WaitingReads {
     private var parked = Deque<(index: LogIndex, ticket: Ticket)>()
     private var watchCount = 0
 
-    init(flow: Int, room: AnswerRoom) { (self.flow, self.room) = (flow, room) }
+    init(flow: Int, budget: AnswerBudget) { (self.flow, self.budget) = (flow, budget) }
 
     /// Whether no ticket waits for an index to be applied.
     var isEmpty: Bool { ready.isEmpty }
@@ -52,23 +52,23 @@ struct WaitingReads {
     var count: Int { asked.count + ready.count + parked.count }
 
     /// Whether one more ticket may wait.
-    func hasRoom(for ticket: Ticket) -> Bool {
+    func hasCapacity(for ticket: Ticket) -> Bool {
         guard (ticket.isWatch ? watchCount : count - watchCount) < Limits.openCommandsPerConnection else {
             return false
         }
         // Keep-alives have no body, and must not fail because others ask too much.
         return ticket.look != nil
-            || room.admitsRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
+            || budget.admitsRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
     }
 
     private mutating func charge(_ ticket: Ticket) {
         if ticket.isWatch { watchCount += 1 }
-        room.chargeRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
+        budget.chargeRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
     }
 
     private mutating func release(_ ticket: Ticket) {
         if ticket.isWatch { watchCount -= 1 }
-        room.releaseRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
+        budget.releaseRequest(of: ticket.body.readableBytes, flow: flow, isWatch: ticket.isWatch)
     }
 
     /// - Returns: the token under which the consensus confirms the read index.

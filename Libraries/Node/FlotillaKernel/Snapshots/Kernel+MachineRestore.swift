@@ -10,7 +10,7 @@ extension Kernel {
     ///
     /// - Parameter metadata: that of a snapshot from another member; `nil` for an own one.
     func restoreMachine(of server: HostedServer, from file: SnapshotFile, _ metadata: SnapshotMetadata?) {
-        if let failure = server.failure, room.halted.contains(server.slot) {
+        if let failure = server.failure, capacity.halted.contains(server.slot) {
             return haltWithoutMachine(server, file, metadata, because: failure)
         }
         let restorer: MachineRestorer
@@ -28,7 +28,8 @@ extension Kernel {
         server.restore.begin(from: file)
         checkFitnessToLead(of: server)
         let claim =
-            server.isCatalogue ? nil : room.restores.map { RestoreRoom.Claim(for: Int(clamping: file.bytes), in: $0) }
+            server.isCatalogue
+            ? nil : capacity.restores.map { RestoreBudget.Claim(for: Int(clamping: file.bytes), in: $0) }
         start(
             .restore(file) { piece in try restorer.take(piece, within: claim) }, of: server.uid,
             .restore(restorer, file, metadata, claim))
@@ -37,7 +38,8 @@ extension Kernel {
     /// With a memory limit, a shipped machine gives up its state before a newer one is restored, so that the two need not
     /// fit side by side. Other machines may need theirs for `snapshotInstalled`.
     private func dropState(of server: HostedServer, for file: SnapshotFile) throws(FlotillaError) {
-        guard room.capacity.plan != nil, !server.mayTrap, mayHaltForMemory(server), file.index > server.applied else {
+        guard capacity.estimator.plan != nil, !server.mayTrap, mayHaltForMemory(server), file.index > server.applied
+        else {
             return
         }
         setMachine(try makeMachine(for: server.creation), of: server)
@@ -102,7 +104,7 @@ extension Kernel {
 
 extension MachineRestorer {
     /// Takes the next piece of a snapshot's file, or `nil` at its end.
-    fileprivate func take(_ piece: SnapshotPiece?, within claim: RestoreRoom.Claim?) throws(WireError) {
+    fileprivate func take(_ piece: SnapshotPiece?, within claim: RestoreBudget.Claim?) throws(WireError) {
         switch piece {
         case nil: try complete()
         case .live: break

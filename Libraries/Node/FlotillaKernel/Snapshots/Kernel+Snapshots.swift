@@ -137,7 +137,7 @@ extension Kernel {
         }
         let sessions = server.machine.sessions
         measureStateAndSnapshot(of: server)
-        room.states.snapshotBegan(of: server.slot)
+        capacity.states.snapshotBegan(of: server.slot)
         server.wantsCheckpoint = false
         if kind == .snapshot { startCountingBytes(of: server) }
         let metadata = SnapshotMetadata(

@@ -48,7 +48,7 @@ extension Kernel {
     /// count.
     private func endIfHung() {
         let waited = disk.waited(until: now)
-        guard waited > configuration.diskHangLimit, !disk.hasGivenUp, !waitsForRoom else { return }
+        guard waited > configuration.diskHangLimit, !disk.hasGivenUp, !waitsForCapacity else { return }
         disk.hasGivenUp = true
         guard output.failure == nil else { return }
         output.failure = StorageError(
@@ -58,9 +58,10 @@ extension Kernel {
     /// Whether the node should have ended before now because its disk hangs; for the simulator.
     package var goesOnWithHungDisk: Bool {
         // A process that was suspended may not have checked yet.
-        disk.waited(until: now) > configuration.diskHangLimit + .seconds(1) && !waitsForRoom && nextHousekeeping > now
+        disk.waited(until: now) > configuration.diskHangLimit + .seconds(1) && !waitsForCapacity
+            && nextHousekeeping > now
     }
 
     /// Whether `wal-max-total-bytes` keeps the log from creating the file that it waits for.
-    private var waitsForRoom: Bool { walStatus.waitingForFile && walStatus.limitReached }
+    private var waitsForCapacity: Bool { walStatus.waitingForFile && walStatus.limitReached }
 }

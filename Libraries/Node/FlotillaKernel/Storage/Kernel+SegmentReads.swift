@@ -64,7 +64,7 @@ extension Kernel {
         let places = wanted.map { SegmentedEntry(index: $0.index, segment: $0.segment?.number) }
         let first = reads[0].pending.indexes.count { !server.table.contains($0) }
         start(
-            .lookUp(wanted, maxBytes: AnswerRoom.readBytes, atLeast: first), of: server.uid,
+            .lookUp(wanted, maxBytes: AnswerBudget.readBytes, atLeast: first), of: server.uid,
             .lookUp(reads.map { inMemory($0, of: server) }, places))
     }
 

@@ -10,14 +10,14 @@ extension Kernel {
     func start(_ work: StorageJob.Work, of uid: ServerUID, _ pending: PendingJob) {
         jobNumber += 1
         jobs[jobNumber] = (uid, pending)
-        if pending.isForClient, let server = servers[uid] { answerRoom.chargeRead(jobNumber, to: server.flow) }
+        if pending.isForClient, let server = servers[uid] { answerBudget.chargeRead(jobNumber, to: server.flow) }
         let limits = servers[uid]?.log.policy.segmentLimits
         output.jobs.append(StorageJob(number: jobNumber, server: uid, work: work, limits: limits))
     }
 
     /// Tells the kernel the outcome of a job from `output.jobs`.
     package func jobEnded(_ outcome: StorageOutcome) {
-        guard answerRoom.isCharged(outcome.number), let server = servers[outcome.server] else {
+        guard answerBudget.isCharged(outcome.number), let server = servers[outcome.server] else {
             return finishJob(outcome)
         }
         // Making answers from what was read is a step of the server.
@@ -25,9 +25,9 @@ extension Kernel {
             return queueWork(needing: .nothing, in: server.flow, on: nil) { [unowned self] in
                 finishJob(outcome)
                 return true
-            } refuse: { [answerRoom] _ in
+            } refuse: { [answerBudget] _ in
                 // The server leaves the tables, and `cancelJobs` answers the clients.
-                answerRoom.releaseRead(outcome.number)
+                answerBudget.releaseRead(outcome.number)
             }
         }
         let began = stopwatch()
@@ -36,7 +36,7 @@ extension Kernel {
     }
 
     private func finishJob(_ outcome: StorageOutcome) {
-        answerRoom.releaseRead(outcome.number)
+        answerBudget.releaseRead(outcome.number)
         guard let pending = jobs.removeValue(forKey: outcome.number)?.work else { return }
         if case .success(.removed(let server, let fate)) = outcome.result { reportDiscarded(server, fate) }
         if case .removal = pending { removalEnded(of: outcome.server, outcome.result) }
@@ -125,7 +125,7 @@ extension Kernel {
     func noteFullDisk(_ error: StorageError, for server: ServerUID) {
         guard error.cause?.isOutOfSpace == true else { return }
         discarded.tidy(by: now)
-        room.spaceFailures.note(server, at: now)
+        capacity.spaceFailures.note(server, at: now)
         guard !isDataDiskFull else { return }
         dataDiskFullAt = now
         output.events.append(.dataDiskFull(reason: error.message))

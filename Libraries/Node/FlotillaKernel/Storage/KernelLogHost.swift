@@ -16,7 +16,7 @@ struct KernelLogHost: LogHost {
     var disk: DiskStatus {
         DiskStatus(
             isWALAtLimit: kernel.walStatus.limitReached, isWALBlocked: kernel.walStatus.waitingForFile,
-            isTight: kernel.room.capacity.isDiskTight, reserveBytes: kernel.room.capacity.diskReserve,
+            isTight: kernel.capacity.estimator.isDiskTight, reserveBytes: kernel.capacity.estimator.diskReserve,
             appliedBytes: kernel.appliedBytes)
     }
 
@@ -43,7 +43,7 @@ struct KernelLogHost: LogHost {
             canSnapshot: canSnapshot, bytesToSnapshot: expectsSnapshot ? kernel.bytesToSnapshot(of: server) : nil,
             isRestoring: server.restore.isRunning, isStopped: server.isStopped,
             hasReplayedLog: server.applied >= server.restart.applied,
-            hasShrunk: kernel.room.states.hasShrunk(server.slot))
+            hasShrunk: kernel.capacity.states.hasShrunk(server.slot))
     }
 
     func liveData(of server: HostedServer) -> (bytes: Int, isFromMachine: Bool) {

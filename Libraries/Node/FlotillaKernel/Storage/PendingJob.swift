@@ -15,7 +15,7 @@ enum PendingJob {
     case lookUp([WaitingEntryRead], [SegmentedEntry])
     case sumUp(MemberDigest)
     /// The metadata is that of a snapshot from another member; `nil` for an own one.
-    case restore(MachineRestorer, SnapshotFile, SnapshotMetadata?, RestoreRoom.Claim?)
+    case restore(MachineRestorer, SnapshotFile, SnapshotMetadata?, RestoreBudget.Claim?)
     /// A read for another member that repairs a segment.
     case sendEntries(EntriesRequest, NodeID)
     /// A read for a client.

@@ -17,7 +17,7 @@ extension Kernel {
         eventLoopLoad.note(delay: pause, at: now, servers: servers)
         checkDisk(wasStopped: wasStopped)
         checkCapacity()
-        updateRoom()
+        updateCapacity()
         checkPeers(wasStopped: wasStopped)
         checkClocks()
         if wasStopped { extendLeases(by: pause) }

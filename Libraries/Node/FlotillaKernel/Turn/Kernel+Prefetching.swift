@@ -27,9 +27,9 @@ extension Kernel {
     /// Notes where a server's memory table ends, after so many bytes were appended.
     func noteTail(of server: HostedServer, after bytes: Int) {
         guard isPrefetching else { return }
-        let (owner, room, entries) = server.table.memoryOfTail(expecting: min(bytes, 512))
+        let (owner, freeSpace, entries) = server.table.memoryOfTail(expecting: min(bytes, 512))
         prefetcher.note(.tail, owner, slot: server.slot)
-        prefetcher.note(.tailRoom, room, slot: server.slot)
+        prefetcher.note(.tailFreeSpace, freeSpace, slot: server.slot)
         prefetcher.note(.tailEntries, entries, slot: server.slot)
     }
 

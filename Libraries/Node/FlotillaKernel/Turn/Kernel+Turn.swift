@@ -64,7 +64,7 @@ extension Kernel {
         // Old files of deleted servers go at once where there is no room.
         if status.diskFull { discarded.tidy(by: now + .seconds(1)) }
         disk.completed(status, at: now, limit: configuration.diskStallLimit)
-        room.backlog.note(status, isIdle: disk.settled >= disk.submitted)
+        capacity.backlog.note(status, isIdle: disk.settled >= disk.submitted)
         if !durableWaiters.isEmpty { checkDurableChanges() }
         expectServers(of: notices)
         for notice in notices {
@@ -126,7 +126,7 @@ extension Kernel {
             if let server = servers[flow: flow] { markDirty(server) }
         }
         return !dirtyServers.isEmpty || budget.hasWaitingFlows || hasBulkToSend || waitingWork.mayUnblockMore
-            || waitingWork.waitsForRoom && answerRoom.expectsRoom
+            || waitingWork.waitsForCapacity && answerBudget.expectsCapacity
     }
 
     func finishTurnOfServers() {

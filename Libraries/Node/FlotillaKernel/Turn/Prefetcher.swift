@@ -20,7 +20,7 @@ struct Prefetcher {
         case commands
         case table
         /// The last batch of the memory table, the room at its end, and its newest entries.
-        case tail, tailRoom, tailEntries
+        case tail, tailFreeSpace, tailEntries
         case pendingReplies
         case machine
         /// The first of seven parts of the machine's state.
@@ -37,7 +37,7 @@ struct Prefetcher {
         static var step: Work { Work().with(.slot).with(.steps).with(.progress) }
         static var stepAndSend: Work { step.with(.members) }
         /// Appending entries from the leader.
-        static var accept: Work { step.with(.commands).with(.table).with(.tail).with(.tailRoom) }
+        static var accept: Work { step.with(.commands).with(.table).with(.tail).with(.tailFreeSpace) }
         static var propose: Work { accept.with(.members).with(.pendingReplies).with(.machine) }
         /// Applying entries, soon after a step.
         static var apply: Work {

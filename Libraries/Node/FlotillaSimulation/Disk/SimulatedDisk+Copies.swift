@@ -11,7 +11,7 @@ import FlotillaStorage
 /// Space accounting for a full copy-on-write disk. Overwriting needs space there, and the only space available is what
 /// was freed since the disk became full.
 extension SimulatedDisk {
-    private var needsRoomForCopies: Bool { isFull && settings.copiesOnWrite }
+    private var needsSpaceForCopies: Bool { isFull && settings.copiesOnWrite }
 
     /// Records the bytes freed by truncating or removing a file.
     func giveBack(_ count: Int) { sparedBytes += count }
@@ -21,7 +21,7 @@ extension SimulatedDisk {
     func allocateSpace(
         for bytes: UnsafeRawBufferPointer, at offset: Int, _ job: DiskJob, _ handle: DiskHandle
     ) throws(DiskError) {
-        guard needsRoomForCopies else { return }
+        guard needsSpaceForCopies else { return }
         if sparedBytes >= bytes.count {
             // A buffered write uses its space only when it is synced.
             if job.isDurableWrite { sparedBytes -= bytes.count }
@@ -40,7 +40,7 @@ extension SimulatedDisk {
     /// Fails a sync if there is no space for it. The sectors may then be marked clean, and never be written.
     func allocateSpace(forSyncOf handle: DiskHandle, _ job: DiskJob) throws(DiskError) {
         // Only log files are overwritten. Other files got their space when they grew.
-        guard needsRoomForCopies, Self.isLogFile(handle.path) else { return }
+        guard needsSpaceForCopies, Self.isLogFile(handle.path) else { return }
         let count = job.dirty.count * DiskFile.sectorBytes
         guard sparedBytes < count else {
             sparedBytes -= count

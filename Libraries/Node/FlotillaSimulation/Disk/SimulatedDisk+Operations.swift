@@ -30,7 +30,7 @@ extension SimulatedDisk {
         case .makeDirectory(let path): try makeDirectory(path)
         case .removeDirectory(let path): try removeDirectory(path)
         case .size(let path): return .size(try size(path))
-        case .room(let path): return .room(free: isFull || lacksRoom(for: path) ? 0 : 1, of: 1)
+        case .room(let path): return .room(free: isFull || lacksSpace(for: path) ? 0 : 1, of: 1)
         case .lock(let number): try lock(number, job)
         }
         return .done
@@ -49,7 +49,7 @@ extension SimulatedDisk {
 
     /// Refuses what a full disk has no room for.
     private func checkSpace(isNeeded: Bool, adding bytes: Int = 0, for path: String) throws(DiskError) {
-        guard isNeeded, isFull || lacksRoom(for: path) || capacityBytes.map({ usedBytes + bytes > $0 }) == true else {
+        guard isNeeded, isFull || lacksSpace(for: path) || capacityBytes.map({ usedBytes + bytes > $0 }) == true else {
             return
         }
         counts.refusedForSpace += 1

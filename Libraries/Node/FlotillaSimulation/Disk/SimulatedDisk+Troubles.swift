@@ -16,7 +16,7 @@ extension SimulatedDisk {
     }
 
     /// Whether there is no room for a file of a server just now.
-    func lacksRoom(for path: String) -> Bool {
+    func lacksSpace(for path: String) -> Bool {
         guard Self.isOfServers(path) else { return false }
         return troubles.isFull || troubles.fullMoments > 0 && troubleRandom.chance(perMille: troubles.fullMoments)
     }

@@ -25,7 +25,7 @@ extension NodeProcess {
             handlers: WriteAheadLog.Handlers(
                 durable: { [unowned self] in forwardNotices($0, status: $1) },
                 failure: { [unowned self] in
-                    checkRoom($0); logFailed($0)
+                    checkCapacity($0); logFailed($0)
                 },
                 prepare: { [unowned self] in prepare($0, delay: $1) },
                 remove: { [unowned self] in remove($0, from: settings.directory, delay: $1) },
@@ -55,7 +55,7 @@ extension NodeProcess {
     }
 
     /// Checks that the log did not fail for lack of space. It must wait for space, however long that takes.
-    private func checkRoom(_ error: StorageError) {
+    private func checkCapacity(_ error: StorageError) {
         guard error.cause?.isOutOfSpace == true else { return }
         world.fail(.liveness, "node \(computer.name) ends, and its disk is only full: \(error)")
     }

@@ -13,7 +13,7 @@ extension WorldOptions {
         (commandBytes, walFileBytes, snapshotBytes) = (500 << 10, 2 << 20, 1 << 30)
         // In half of the worlds, a returning node gets its entries from segments.
         (flushBytes, logFilesBehind) = random.pick([(1, 1), (1 << 20, 20)])
-        guard Trial.kindsOfRoom.contains(kind) else { return }
+        guard Trial.kindsOfCapacity.contains(kind) else { return }
         commandBytes = 16 << 10
         walFileBytes = 128 << 10
         logFilesBehind = 2

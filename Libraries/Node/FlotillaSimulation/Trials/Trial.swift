@@ -108,15 +108,16 @@ package struct Trial: Equatable, Sendable {
     ]
 
     /// Trials of load. Each needs a world of its own.
-    static let kindsOfLoad: [Kind] = kindsOfRates + kindsOfRoom
+    static let kindsOfLoad: [Kind] = kindsOfRates + kindsOfCapacity
     private static let kindsOfRates: [Kind] = [.fullLinks, .longCommand, .queryFlood]
-    static let kindsOfRoom: [Kind] = [.fullMemory, .fullMemory, .diskReserve, .starvedMembers]
+    static let kindsOfCapacity: [Kind] = [.fullMemory, .fullMemory, .diskReserve, .starvedMembers]
 
     /// Draws whether a world is one for a trial of load.
     static func drawKindOfLoad(seed: UInt64, only kind: Kind?) -> Kind? {
         if let kind { return kindsOfLoad.contains(kind) ? kind : nil }
         var random = Randomness.of("trial of load", seed: seed)
-        return (draw(from: kindsOfRates, perMille: 60, &random) + draw(from: kindsOfRoom, perMille: 40, &random)).first?
+        return (draw(from: kindsOfRates, perMille: 60, &random) + draw(from: kindsOfCapacity, perMille: 40, &random))
+            .first?
             .kind
     }
 

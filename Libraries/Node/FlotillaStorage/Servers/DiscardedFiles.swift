@@ -42,7 +42,7 @@ package struct DiscardedFiles: Sendable {
     /// It keeps everything or nothing. Files may stay behind in the server's directory.
     func keep(_ order: DiscardOrder, from directory: String) async -> Fate {
         do throws(FileSystemError) {
-            guard try await hasRoom() else { return .gone(reason: "less than a fifth of the disk is free") }
+            guard try await hasCapacity() else { return .gone(reason: "less than a fifth of the disk is free") }
             return .kept(at: try await move(order, from: directory))
         } catch { return .gone(reason: error.description) }
     }
@@ -126,7 +126,7 @@ package struct DiscardedFiles: Sendable {
         var failure: FileSystemError?
         // Leave files alone that are not from the node.
         for day in all where day.count == 10 && day.allSatisfy({ $0.isNumber || $0 == "-" }) {
-            if days > 0, day >= first, try await hasRoom() { break }
+            if days > 0, day >= first, try await hasCapacity() { break }
             // What can't be deleted does not keep the rest.
             do throws(FileSystemError) { try await clear("\(path)/\(day)") } catch { failure = failure ?? error }
         }
@@ -169,7 +169,7 @@ package struct DiscardedFiles: Sendable {
         try await files.perform(.removeDirectory(path: place))
     }
 
-    private func hasRoom() async throws(FileSystemError) -> Bool {
+    private func hasCapacity() async throws(FileSystemError) -> Bool {
         guard case .room(let free, let total) = try await files.perform(.room(path: parent)) else {
             preconditionFailure("a look at the room that gives none")
         }

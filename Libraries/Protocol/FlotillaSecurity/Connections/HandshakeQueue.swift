@@ -60,32 +60,32 @@ package final class HandshakeQueue {
     func add(_ gate: ConnectionGate) {
         if gates.count >= limits.connections { _ = makeRoom() }
         gates.append(gate)
-        checkRoom()
+        checkCapacity()
     }
 
     func remove(_ gate: ConnectionGate) {
         gates.removeAll { $0 === gate }
         begun.removeAll { $0 === gate }
         new.removeAll { $0 === gate }
-        checkRoom()
+        checkCapacity()
     }
 
     /// Stops accepting shortly before all room is taken, if most connections get on with their handshakes: whoever is closed to
     /// make room only comes back. The next ones wait in the system's queue.
-    private func checkRoom() {
+    private func checkCapacity() {
         let isCrowded = gates.count >= limits.connections - limits.connections / (isPaused ? 4 : 8) && isBusy
         guard isCrowded != isPaused else { return }
         isPaused = isCrowded
         pause(isCrowded)
-        if isCrowded { checkRoomLater() }
+        if isCrowded { checkCapacityLater() }
     }
 
     /// Looks again, as those that get on may fall silent.
-    private func checkRoomLater() {
+    private func checkCapacityLater() {
         loop.assumeIsolated().scheduleTask(in: limits.answerTime) {
             guard self.isPaused else { return }
-            self.checkRoom()
-            if self.isPaused { self.checkRoomLater() }
+            self.checkCapacity()
+            if self.isPaused { self.checkCapacityLater() }
         }
     }
 

@@ -113,7 +113,7 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
     /// The Flotilla release that the node runs, or `nil` if the node runs release 0.1.
     public var release: Release?
     /// The node's free memory and disk space. Nodes report these values since release 0.5.
-    package var room = Room()
+    package var freeCapacity = FreeCapacity()
 
     /// Creates an overview of a node.
     public init(
@@ -165,9 +165,9 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         buffer.writeBool(true)
         buffer.writeText(zone)
         release.encode(into: &buffer)
-        guard room != Room() else { return }
+        guard freeCapacity != FreeCapacity() else { return }
         buffer.write(.room)
-        room.encode(into: &buffer)
+        freeCapacity.encode(into: &buffer)
     }
 
     public init(from reader: inout WireReader) throws(WireError) {
@@ -201,7 +201,7 @@ public struct NodeOverview: Equatable, Sendable, WireCodable {
         guard reader.hasAddedFields() else { return }
         zone = try reader.string()
         release = try Release(from: &reader)
-        if reader.consumeTag(.room) { room = try Room(from: &reader) }
+        if reader.consumeTag(.room) { freeCapacity = try FreeCapacity(from: &reader) }
     }
 }
 

@@ -28,7 +28,7 @@ extension PeerMessage {
         public var program: UInt64?
         /// The sender's free memory and disk space. This field follows `program` on the wire, so a `nil` program is
         /// encoded as 0 when this field is present.
-        package var room = Room()
+        package var freeCapacity = FreeCapacity()
 
         public init(
             sequence: UInt64, digest: UInt64, count: UInt32, lastBatch: UInt64, isFull: Bool? = nil,
@@ -54,7 +54,7 @@ extension PeerMessage.Ping {
         wallClock = reader.remaining > 0 ? try reader.integer() : nil
         program = reader.remaining > 0 ? try reader.integer() : nil
         guard reader.remaining > 0 else { return }
-        room = try Room(from: &reader)
+        freeCapacity = try FreeCapacity(from: &reader)
         if program == 0 { program = nil }
     }
 }

@@ -111,9 +111,9 @@ public enum PeerMessage: Equatable, Sendable {
             buffer.writeBool(isFull)
             guard let wallClock = ping.wallClock else { break }
             buffer.writeLittle(wallClock)
-            let hasRoom = ping.room != Room()
-            if hasRoom || ping.program != nil { buffer.writeLittle(ping.program ?? 0) }
-            if hasRoom { ping.room.encode(into: &buffer) }
+            let hasCapacity = ping.freeCapacity != FreeCapacity()
+            if hasCapacity || ping.program != nil { buffer.writeLittle(ping.program ?? 0) }
+            if hasCapacity { ping.freeCapacity.encode(into: &buffer) }
         case .leaderships(let page): page.encode(into: &buffer)
         case .serverStopped(let servers), .serversLost(let servers):
             buffer.writeList(servers) { $0.writeIdentifier($1) }

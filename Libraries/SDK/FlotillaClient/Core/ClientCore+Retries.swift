@@ -40,7 +40,7 @@ extension ClientCore {
         _ cluster: ClusterRoute, lane: Int, kind: OperationKind, isSealed: Bool, length: Int
     ) -> OutFrame {
         let repeated = cluster.lanes[lane][kind.rawValue].retried
-        if let last = repeated.last(where: { ($0.unsealedCount == 0) == isSealed }), last.hasRoom(for: length) {
+        if let last = repeated.last(where: { ($0.unsealedCount == 0) == isSealed }), last.hasCapacity(for: length) {
             return last
         }
         let frame = OutFrame(kind: kind)

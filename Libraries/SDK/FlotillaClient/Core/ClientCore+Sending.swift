@@ -46,7 +46,8 @@ extension ClientCore {
         }
         guard kind.isQuery || ensureSession(cluster) else { return }
         var wrote = false
-        while connection.isWritable, let next = cluster.lanes[lane][kind.rawValue].first, hasRoom(for: next, cluster),
+        while connection.isWritable, let next = cluster.lanes[lane][kind.rawValue].first,
+            hasCapacity(for: next, cluster),
             let frame = cluster.lanes[lane][kind.rawValue].popFirst()
         {
             wrote = write(frame, of: cluster, to: target, over: connection) || wrote
@@ -57,7 +58,7 @@ extension ClientCore {
     }
 
     /// Whether the session has enough free serials for the commands of a frame. Answers to earlier commands free some.
-    private func hasRoom(for frame: OutFrame, _ cluster: ClusterRoute) -> Bool {
+    private func hasCapacity(for frame: OutFrame, _ cluster: ClusterRoute) -> Bool {
         cluster.session.current.map { frame.unsealedCount <= $0.room } ?? true
     }
 

@@ -42,7 +42,7 @@ final class OutFrame {
     }
 
     /// Whether an item of this length can be added. Nodes refuse longer frames than the limit.
-    func hasRoom(for length: Int) -> Bool {
+    func hasCapacity(for length: Int) -> Bool {
         !isFull && (slots.isEmpty || buffer.writerIndex + length <= Limits.frameBytes)
     }
 

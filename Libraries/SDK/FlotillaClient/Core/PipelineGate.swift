@@ -77,7 +77,7 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
                 state.totalBytes -= state.openBytes.removeValue(forKey: correlation) ?? 0
             }
             var admitted: [CheckedContinuation<Bool, Never>] = []
-            while let submitter = state.submitters.first, state.hasRoom(submitter.bytes) {
+            while let submitter = state.submitters.first, state.hasCapacity(submitter.bytes) {
                 state.submitters.removeFirst()
                 state.reserve(submitter.correlation, submitter.bytes)
                 admitted.append(submitter.continuation)
@@ -170,13 +170,13 @@ extension PipelineGate.State {
         self.byteLimit = byteLimit
     }
 
-    fileprivate func hasRoom(_ bytes: Int) -> Bool {
+    fileprivate func hasCapacity(_ bytes: Int) -> Bool {
         openBytes.isEmpty || (openBytes.count < countLimit && totalBytes + bytes <= byteLimit)
     }
 
     /// Reserves capacity if that is possible without waiting.
     fileprivate mutating func admit(_ correlation: UInt64, _ bytes: Int) -> Bool {
-        guard !isClosed, submitters.isEmpty, hasRoom(bytes) else { return false }
+        guard !isClosed, submitters.isEmpty, hasCapacity(bytes) else { return false }
         reserve(correlation, bytes)
         return true
     }

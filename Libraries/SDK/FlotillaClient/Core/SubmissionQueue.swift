@@ -36,8 +36,8 @@ final class SubmissionQueue: Sendable {
         var isIdle: Bool
     }
 
-    /// The open operations and their limits.
-    struct Room: Sendable {
+    /// Limits the number and the total size of the open operations.
+    struct Budget: Sendable {
         let countLimit: Int
         let byteLimit: Int
         var openCount = 0
@@ -60,7 +60,7 @@ final class SubmissionQueue: Sendable {
     }
 
     fileprivate struct State: Sendable {
-        var room: Room
+        var budget: Budget
         var isShutDown = false
         var wakePending = false
         var closed: [SubmittedFrame] = []
@@ -86,7 +86,7 @@ final class SubmissionQueue: Sendable {
     private let state: Mutex<State>
 
     init(countLimit: Int, byteLimit: Int) {
-        state = Mutex(State(room: Room(countLimit: countLimit, byteLimit: byteLimit)))
+        state = Mutex(State(budget: Budget(countLimit: countLimit, byteLimit: byteLimit)))
     }
 
     /// A number that is given out only once.
@@ -143,7 +143,7 @@ final class SubmissionQueue: Sendable {
             var refusal: Admission?
             while accepted < count, refusal == nil {
                 let position = state.buildingPosition(route: route, kind: kind)
-                refusal = state.building[position].fill(from: &accepted, to: count, in: &state.room, write)
+                refusal = state.building[position].fill(from: &accepted, to: count, in: &state.budget, write)
                 state.endRun(at: position, sink, deadline)
             }
             return (accepted, accepted > 0 && state.wakeNeeded(), refusal)
@@ -157,7 +157,7 @@ final class SubmissionQueue: Sendable {
             guard waiter.item.readableBytes - waiter.kind.itemByteCount <= Limits.commandBytesMax else {
                 return .tooLarge
             }
-            if state.waiters.isEmpty, state.room.has(waiter.item.readableBytes) {
+            if state.waiters.isEmpty, state.budget.has(waiter.item.readableBytes) {
                 state.admit(waiter)
             } else {
                 state.waiters.append(waiter)
@@ -181,7 +181,7 @@ final class SubmissionQueue: Sendable {
             let pipelines = state.newPipelines
             state.newPipelines = []
             return Drained(
-                frames: frames, pipelines: pipelines, isIdle: state.room.openCount == 0 && state.waiters.isEmpty)
+                frames: frames, pipelines: pipelines, isIdle: state.budget.openCount == 0 && state.waiters.isEmpty)
         }
     }
 
@@ -197,12 +197,12 @@ final class SubmissionQueue: Sendable {
     /// afterwards: until then, submissions don't wake the event loop.
     func release(count: Int, bytes: Int) {
         state.withLock { state in
-            state.room.openCount -= count
-            state.room.openBytes -= bytes
+            state.budget.openCount -= count
+            state.budget.openBytes -= bytes
             precondition(
-                state.room.openCount >= 0 && state.room.openBytes >= 0, "more operations finished than were open")
+                state.budget.openCount >= 0 && state.budget.openBytes >= 0, "more operations finished than were open")
             state.wakePending = true
-            while let waiter = state.waiters.first, state.room.has(waiter.item.readableBytes) {
+            while let waiter = state.waiters.first, state.budget.has(waiter.item.readableBytes) {
                 state.waiters.removeFirst()
                 state.admit(waiter)
             }
@@ -216,8 +216,8 @@ final class SubmissionQueue: Sendable {
     /// leader can't block the others. The caller must call `drain` afterwards.
     func admitWaitersOfSmallRoutes(open: [(route: Int, bytes: Int)]) {
         state.withLock { state in
-            let byteLimit = min(state.room.byteLimit, .max / 2)
-            var slots = Share(limit: state.room.countLimit + state.room.countLimit / 31)
+            let byteLimit = min(state.budget.byteLimit, .max / 2)
+            var slots = Share(limit: state.budget.countLimit + state.budget.countLimit / 31)
             var bytes = Share(limit: byteLimit + byteLimit / 31)
             func charge(_ route: Int, _ length: Int) {
                 slots.charge(1, to: route)
@@ -315,7 +315,7 @@ extension SubmissionQueue.State {
 
     fileprivate mutating func admit(_ waiter: SubmissionQueue.Waiter) {
         let position = buildingPosition(route: waiter.route, kind: waiter.kind)
-        room.take(waiter.item.readableBytes)
+        budget.take(waiter.item.readableBytes)
         building[position].append(waiter.item, correlation: waiter.correlation)
         endRun(at: position, waiter.sink, waiter.deadline)
     }

@@ -61,19 +61,19 @@ struct SubmittedFrame: Sendable {
     ///   - write: encodes the item at a position, and returns its correlation.
     /// - Returns: why an item was refused, if one was.
     mutating func fill(
-        from next: inout Int, to end: Int, in room: inout SubmissionQueue.Room,
+        from next: inout Int, to end: Int, in budget: inout SubmissionQueue.Budget,
         _ write: (Int, inout ByteBuffer) -> UInt64
     ) -> SubmissionQueue.Admission? {
         while next < end {
-            guard room.openCount < room.countLimit else { return .full }
+            guard budget.openCount < budget.countLimit else { return .full }
             let offset = buffer.writerIndex
             let correlation = write(next, &buffer)
             let length = buffer.writerIndex - offset
-            if let refusal = room.refusal(length, kind) {
+            if let refusal = budget.refusal(length, kind) {
                 buffer.moveWriterIndex(to: offset)
                 return refusal
             }
-            room.take(length)
+            budget.take(length)
             items.append(SubmittedItem(correlation: correlation, offset: offset, length: length))
             next += 1
             if isFull { return nil }

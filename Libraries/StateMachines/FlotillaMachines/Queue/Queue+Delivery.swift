@@ -29,7 +29,7 @@ extension Queue {
     private func nextConsumer(at version: MachineVersion) -> Int? {
         for step in consumers.indices {
             let position = (turn + step) % consumers.count
-            if consumers[position].hasRoom(at: version) { return position }
+            if consumers[position].hasCapacity(at: version) { return position }
         }
         return nil
     }
@@ -61,7 +61,7 @@ extension Queue {
 
 extension Queue.Consumer {
     /// Whether it may get another message.
-    fileprivate func hasRoom(at version: MachineVersion) -> Bool {
+    fileprivate func hasCapacity(at version: MachineVersion) -> Bool {
         guard held.count < prefetch else { return false }
         guard version >= 2, let working else { return true }
         // By the message that waits, its client notices that it wants to work on more.

@@ -93,7 +93,7 @@ extension Tree {
         try Limits.check(seconds, "seconds for a lease", atMost: Limits.leaseSeconds, "leaseSeconds")
         guard lease.id != 0 else { throw Refusal(.invalid, "a lease can't have the ID 0") }
         guard leases.entries[lease.id] == nil else { throw Refusal(.leaseExists, "lease \(lease.id) exists already") }
-        try checkRoom()
+        try checkCapacity()
         return leases.start(lease, seconds: max(2, seconds))
     }
 

@@ -69,7 +69,7 @@ extension Tree {
     }
 
     private func prepare(_ put: Put, _ plan: inout Plan) throws(Refusal) -> Step {
-        try checkRoom()
+        try checkCapacity()
         plan.writes = true
         if put.wantsPrevious { plan.reads = true }
         var kept: TreeRecord?

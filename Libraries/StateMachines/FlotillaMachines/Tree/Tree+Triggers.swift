@@ -23,7 +23,7 @@ extension Tree {
             throw Refusal(.triggerTaken, "another process runs trigger \(name)")
         }
         if known == nil {
-            try checkRoom()
+            try checkCapacity()
             try Limits.check(triggers.count + 1, "triggers", atMost: Limits.triggers, "triggers")
         }
         let position = known?.position ?? Position(revision: revision + 1)

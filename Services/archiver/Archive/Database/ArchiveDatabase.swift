@@ -261,9 +261,9 @@ package struct ArchiveDatabase: Sendable {
     /// Checks that the archive's file is still in place and that the disk has room.
     ///
     /// - Throws: `ArchiveError` with `full` or `notFound`.
-    func checkRoom() throws {
+    func checkCapacity() throws {
         try checkFiles()
-        if keepsReserve { try alone { try claimRoom(for: 0) } }
+        if keepsReserve { try alone { try claimDiskSpace(for: 0) } }
     }
 
     /// Writes in a transaction, while no other process does.
@@ -272,13 +272,13 @@ package struct ArchiveDatabase: Sendable {
     /// - Throws: `ArchiveError` with `full`, and what `alone` throws.
     func writeAlone<Value>(adding bytes: Int, _ body: (Database) throws -> Value) throws -> Value {
         try alone {
-            if keepsReserve { try claimRoom(for: bytes) }
+            if keepsReserve { try claimDiskSpace(for: bytes) }
             return try pool.write(body)
         }
     }
 
     /// A reader may have kept the write-ahead log from being emptied. The disk is not full while that would make room.
-    private func claimRoom(for bytes: Int) throws {
+    private func claimDiskSpace(for bytes: Int) throws {
         do { try reserve.claim(for: bytes) } catch let error as ArchiveError where error.code == .full {
             try checkpoint()
             try reserve.claim(for: bytes)

@@ -56,7 +56,7 @@ extension ClusterFollower {
         let wait = schedule.wait(isNeeded: isNeeded)
         guard wait == .zero else { return wait }
         let began = ContinuousClock.now
-        try await database.writing { try $0.checkRoom() }
+        try await database.writing { try $0.checkCapacity() }
         if configuration.archivesLogs, newest != nil { try await waitForLog(through: view.goal.index) }
         if !isNeeded, try await logSuffices(through: view.goal, &shrink) {
             cluster.noteDeferredSnapshot()

@@ -89,7 +89,7 @@ struct FleetState: Sendable {
         var node = Eligibility.Node(name: overview.node.name)
         node.isCandidate = isCandidate(overview)
         node.mark = roster?[overview.node.id]?.mark ?? .active
-        node.room = overview.room
+        node.freeCapacity = overview.freeCapacity
         return node
     }
 

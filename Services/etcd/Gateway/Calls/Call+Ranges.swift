@@ -12,7 +12,7 @@ extension Call {
         }
         return .request(StoreRequest(.page(read), to: link)) { call, reply in
             let answer = try call.response(to: reply)
-            try call.memory.checkRoom(for: answer.readableBytes)
+            try call.memory.checkCapacity(for: answer.readableBytes)
             return answer
         }
     }

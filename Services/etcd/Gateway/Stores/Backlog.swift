@@ -28,10 +28,10 @@ final class Backlog: Sendable {
         for signal in woken.values { signal.raise() }
     }
 
-    var hasRoom: Bool { state.withLock { $0.bytes <= limit } }
+    var hasCapacity: Bool { state.withLock { $0.bytes <= limit } }
     var hasPausedWatches: Bool { state.withLock { !$0.waiting.isEmpty } }
 
-    func waitForRoom() async throws {
+    func waitForCapacity() async throws {
         while let (number, signal) = join() {
             defer { state.withLock { $0.waiting[number] = nil } }
             onPause()

@@ -27,7 +27,7 @@ final class Reservation: Sendable {
     }
 
     /// - Throws: `tooManyRequests` if an answer of this length does not fit.
-    func checkRoom(for count: Int) throws {
+    func checkCapacity(for count: Int) throws {
         guard count > Self.callBytes else { return }
         try add(count)
         remove(count)

@@ -19,9 +19,9 @@ struct GRPCStreams {
     private var ready = Deque<StreamID>()
     private var starved = Deque<StreamID>()
 
-    private var hasRoom: Bool { !isSocketFull && writer.byteCount < Self.batchBytes }
+    private var hasCapacity: Bool { !isSocketFull && writer.byteCount < Self.batchBytes }
     /// Whether `writeWaiting` has work.
-    var canWrite: Bool { hasRoom && hasWaiting }
+    var canWrite: Bool { hasCapacity && hasWaiting }
     private var hasWaiting: Bool { !ready.isEmpty || connectionWindow > 0 && !starved.isEmpty }
 
     mutating func add(_ stream: GRPCStream) { open[stream.id] = stream }
@@ -37,13 +37,13 @@ struct GRPCStreams {
     /// Writes what a stream has to send, now or in its turn. The stream is removed with its last frame.
     mutating func send(_ stream: GRPCStream) {
         guard !stream.isQueued, stream.hasUnsent else { return }
-        if hasRoom, !hasWaiting { return write(stream) }
+        if hasCapacity, !hasWaiting { return write(stream) }
         stream.isQueued = true
         ready.append(stream.id)
     }
 
     mutating func writeWaiting() {
-        while hasRoom, let id = (connectionWindow > 0 ? starved.popFirst() : nil) ?? ready.popFirst() {
+        while hasCapacity, let id = (connectionWindow > 0 ? starved.popFirst() : nil) ?? ready.popFirst() {
             if let stream = open[id] { write(stream) }
         }
     }

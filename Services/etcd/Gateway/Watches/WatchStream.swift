@@ -153,7 +153,7 @@ final class WatchStream {
     /// Takes one page, or the rest of a long revision, so that the other watches are served too.
     private func advance(_ id: Int64) async throws {
         guard let watch = watches[id] else { return }
-        try await call.caller.backlog.waitForRoom()
+        try await call.caller.backlog.waitForCapacity()
         do {
             var page: Tree.ChangePage
             switch try watch.cursor.next() {
@@ -162,14 +162,14 @@ final class WatchStream {
             case .fetch(let request):
                 let reply = try await ask(.changes(request))
                 // Other streams may have fetched at the same time. This one then asks again when there is room.
-                guard call.caller.backlog.hasRoom else { return waker(of: id)() }
+                guard call.caller.backlog.hasCapacity else { return waker(of: id)() }
                 page = try watch.cursor.move(past: reply)
             }
             try deliver(page, to: watch)
             if watch.events.waitingBytes > Self.batchBytes {
                 try await call.link.longRevisions.withPermit {
                     let revision = page.next.revision
-                    while page.wholeRevision < revision, call.caller.backlog.hasRoom {
+                    while page.wholeRevision < revision, call.caller.backlog.hasCapacity {
                         let request = Tree.ChangeRequest(from: page.next, in: [watch.range])
                         page = try watch.cursor.move(past: await ask(.changes(request)))
                         try deliver(page, to: watch)

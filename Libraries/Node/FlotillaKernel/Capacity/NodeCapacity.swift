@@ -2,22 +2,22 @@ import FlotillaConsensus
 import FlotillaFleet
 import FlotillaStorage
 
-/// The parts that keep a node within its memory and its disk.
-struct NodeRoom {
+/// The state that keeps a node within its memory limit and its disk space.
+struct NodeCapacity {
     var backlog = LogBacklog()
     var gate = GrowthGate()
-    var capacity: Capacity
+    var estimator: CapacityEstimator
     var states = StateLedger()
     var halted = MemoryWaiters()
     var spaceFailures = SpaceFailures()
     var nextStarvationReport = Instant(nanoseconds: 0)
     var reservations: Reservations
     /// `nil` without a memory limit.
-    let restores: RestoreRoom?
+    let restores: RestoreBudget?
 
     init(_ configuration: KernelConfiguration) {
-        capacity = Capacity(configuration)
+        estimator = CapacityEstimator(configuration)
         reservations = Reservations(patience: configuration.stableAfter)
-        restores = capacity.plan.map { RestoreRoom(smallBytes: $0.smallState) }
+        restores = estimator.plan.map { RestoreBudget(smallBytes: $0.smallState) }
     }
 }

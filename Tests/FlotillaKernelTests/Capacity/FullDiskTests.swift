@@ -12,13 +12,13 @@ import Testing
 /// Which members are replaced because the disk of their node is full.
 @Suite struct FullDiskTests {
     /// Stores 2 MB in a queue, and lets all further writes to the data disk of a node fail.
-    private func fill(_ node: Int, of rig: RoomRig) async throws -> HostedServer {
+    private func fill(_ node: Int, of rig: CapacityRig) async throws -> HostedServer {
         try await rig.enqueue(20, to: "c")
         await rig.setFreeDisk(8 << 20, on: 1, 2, 3)
         return try await failWrites(on: node, of: rig)
     }
 
-    private func failWrites(on node: Int, of rig: RoomRig) async throws -> HostedServer {
+    private func failWrites(on node: Int, of rig: CapacityRig) async throws -> HostedServer {
         let server = try rig.server("c", on: node)
         rig.fleet[node].kernel.logs.flush(server, through: server.applied)
         await rig.setFreeDisk(0, on: node)
@@ -28,7 +28,7 @@ import Testing
 
     @Test(arguments: [1, 3])
     func `a current member is replaced if it has no space to reclaim deleted data`(node: Int) async throws {
-        let rig = try await RoomRig(["c": "queue"])
+        let rig = try await CapacityRig(["c": "queue"])
         let (old, other) = (try await fill(node, of: rig), try rig.server("c", on: 2))
         rig.fleet[node].kernel.takeSnapshotSoon(of: old)
         await rig.files.run(milliseconds: 45_000)
@@ -44,7 +44,7 @@ import Testing
 
     @Test(arguments: [2, 3])
     func `with two full disks, the member with disk space becomes the leader`(second: Int) async throws {
-        let rig = try await RoomRig(["c": "queue"])
+        let rig = try await CapacityRig(["c": "queue"])
         let full = [try await fill(1, of: rig), try await failWrites(on: second, of: rig)]
         try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
         try #require(await rig.files.run(atMost: 45_000) { rig.fleet.leader(of: "c") ?? 1 != 1 })
@@ -53,16 +53,16 @@ import Testing
     }
 
     @Test func `a shortage is reported until disk space is free again`() async throws {
-        let rig = try await RoomRig([:])
+        let rig = try await CapacityRig([:])
         for (free, isShort) in [(1 << 20, true), (0, true), (6 << 20, false), (0, true)] {
             await rig.setFreeDisk(free, on: 3)
             await rig.files.run(milliseconds: 11_000)
-            #expect((rig.fleet[3].kernel.lackOfRoom != nil) == isShort)
+            #expect((rig.fleet[3].kernel.capacityShortage != nil) == isShort)
         }
     }
 
     @Test func `a disk that is full briefly causes no replacement`() async throws {
-        let rig = try await RoomRig(["c": "queue"])
+        let rig = try await CapacityRig(["c": "queue"])
         let old = try await fill(3, of: rig)
         try await rig.send(Queue.Command.settle(Array(1...18)), to: "c")
         rig.fleet[3].kernel.takeSnapshotSoon(of: old)
@@ -73,7 +73,7 @@ import Testing
     }
 
     @Test func `a full separate log disk causes no replacement, and is reported if it blocks healing`() async throws {
-        let rig = try await RoomRig(["c": "queue"])
+        let rig = try await CapacityRig(["c": "queue"])
         try await rig.enqueue(20, to: "c")
         let (node, old, leader) = (rig.fleet[3], try rig.server("c", on: 3), try rig.server("c", on: 1))
         await rig.setFreeDisk(6 << 20, on: 3)

@@ -1,6 +1,7 @@
-/// The memory for long frames that clients have sent only in part. A connection reserves the whole frame before it reads
-/// on, so those that have begun can always finish. The others wait in order.
-struct UploadRoom<Holder: AnyObject> {
+/// Limits the memory for long frames that clients have sent only in part. A connection reserves memory for the whole
+/// frame before it continues to read, so an admitted frame can always be completed. Other connections wait in order of
+/// arrival.
+struct UploadBudget<Holder: AnyObject> {
     /// Frames up to this length need no reservation.
     static var freeBytes: Int { 64 << 10 }
 

@@ -7,7 +7,7 @@ import Testing
 @testable import FlotillaKernel
 
 /// Sessions that end while the leader's node has no room for commands.
-@Suite struct SessionEndWithoutRoomTests {
+@Suite struct SessionEndOnFullNodeTests {
     enum Shortage: CaseIterable {
         case logLimit
         case diskSpace
@@ -39,12 +39,12 @@ import Testing
         client.response(client.ask(.endSessions(server.uid, [session])))
     }
 
-    private func setRoom(_ hasRoom: Bool, _ shortage: Shortage) {
+    private func setCapacity(_ hasCapacity: Bool, _ shortage: Shortage) {
         let node = fleet[1]
         switch shortage {
-        case .logLimit: node.status.limitReached = !hasRoom
-        case .diskSpace: node.status.diskFull = !hasRoom
-        case .memory: node.kernel.entryMemory.bytes += hasRoom ? -(1 << 40) : 1 << 40
+        case .logLimit: node.status.limitReached = !hasCapacity
+        case .diskSpace: node.status.diskFull = !hasCapacity
+        case .memory: node.kernel.entryMemory.bytes += hasCapacity ? -(1 << 40) : 1 << 40
         }
         node.kernel.walCompleted([], status: node.status)
     }
@@ -70,7 +70,7 @@ import Testing
     @Test(arguments: Shortage.allCases)
     func `a session ends when its client says so`(shortage: Shortage) throws {
         let session = try openSession()
-        setRoom(false, shortage)
+        setCapacity(false, shortage)
         #expect(end(session) == .done)
         #expect(!server.machine.sessions.contains(session))
     }
@@ -79,7 +79,7 @@ import Testing
     func `commands of low priority are appended before their client ends the session`(shortage: Shortage) throws {
         let (session, other) = (try openSession(), try openSession())
         sendLowPriorityCommands(of: session)
-        setRoom(false, shortage)
+        setCapacity(false, shortage)
         guard case .error(let error)? = end(session) else {
             Issue.record("the end is in the log, and the commands before it are not")
             return
@@ -87,7 +87,7 @@ import Testing
         #expect(error.code == .busy)
         #expect(end(other) == .done)
         #expect(server.machine.sessions.ids == [session])
-        setRoom(true, shortage)
+        setCapacity(true, shortage)
         #expect(fleet.run(atMost: 1_000) { client.number(1_003) == 3 })
         #expect(end(session) == .done)
         #expect(server.machine.sessions.ids == [])
@@ -97,10 +97,10 @@ import Testing
     func `commands of low priority are appended before the session's lease ends`(shortage: Shortage) throws {
         let session = try openSession()
         sendLowPriorityCommands(of: session)
-        setRoom(false, shortage)
+        setCapacity(false, shortage)
         fleet.run(milliseconds: 5_000)
         #expect(server.machine.sessions.contains(session))
-        setRoom(true, shortage)
+        setCapacity(true, shortage)
         #expect(fleet.run(atMost: 1_000) { client.number(1_003) != nil || client.rejection(1_003) != nil })
         #expect(client.number(1_003) == 3, "\(String(describing: client.rejection(1_003)))")
         #expect(fleet.run(atMost: 3_000) { !server.machine.sessions.contains(session) })

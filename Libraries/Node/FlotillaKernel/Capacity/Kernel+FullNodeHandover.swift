@@ -3,7 +3,7 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// Leaders hand over when their node has no room for commands: on its disk, in its log, or in memory.
+/// Detects that this node's disk, write-ahead log or memory is full, and transfers leadership to other nodes.
 extension Kernel {
     /// How long there must be no room before the node counts as full. A log at its limit may have room again in a
     /// moment.
@@ -15,7 +15,7 @@ extension Kernel {
     private static let unsteadyTime = Duration.seconds(60)
 
     /// Why the node can't take commands; `nil` if it has room.
-    private var reasonForNoRoom: String? {
+    private var reasonForBeingFull: String? {
         if walStatus.diskFull { return "the disk of the write-ahead log is full" }
         if walStatus.limitReached { return "wal-max-total-bytes is reached" }
         return entryMemory.isExhausted ? "memory-table-max-bytes is reached" : nil
@@ -24,7 +24,7 @@ extension Kernel {
     /// Checks whether there is room for commands. If there is none for a while, leaders hand over.
     func checkCapacity() {
         isAnyPeerFull = peers.contains { $0.isUp && $0.isFull }
-        guard let reason = reasonForNoRoom else {
+        guard let reason = reasonForBeingFull else {
             entryMemory.clearRefusal()
             guard let since = fullSince else { return }
             fullSince = nil
@@ -41,7 +41,7 @@ extension Kernel {
         }
         guard now - since >= Self.fullDelay + Self.handoverDelay else { return }
         for server in servers where server.core.role == .leader {
-            handOverForRoom(server, after: now - since)
+            handOverFromFullNode(server, after: now - since)
         }
     }
 
@@ -56,7 +56,7 @@ extension Kernel {
     /// Hands over to a member with room, if a majority has room and so can commit commands without this node.
     ///
     /// - Parameter duration: how long this node has had no room.
-    private func handOverForRoom(_ server: HostedServer, after duration: Duration) {
+    private func handOverFromFullNode(_ server: HostedServer, after duration: Duration) {
         handOver(server, because: .noRoom) { candidates in
             let able = selfSufficient(candidates, in: server)
             // A node that was full within the last minute may be full again as soon as it leads, and hands over once a

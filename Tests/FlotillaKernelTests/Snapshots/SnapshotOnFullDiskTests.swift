@@ -9,7 +9,7 @@ import Testing
 
 /// A node was restarted before one of its servers had removed the files that its newest snapshot makes unnecessary. Now
 /// the disk has no room for the next snapshot.
-@Suite struct SnapshotWithoutRoomTests {
+@Suite struct SnapshotOnFullDiskTests {
     private let fleet: KernelFleet
     private let node: KernelFleet.Node
     private let server: HostedServer
@@ -31,7 +31,7 @@ import Testing
     }
 
     /// Ends the only job that writes a snapshot, because the disk is full.
-    private func failForRoom() throws {
+    private func failForDiskSpace() throws {
         let job = try #require(
             node.jobs.first { job in
                 switch job.work {
@@ -61,7 +61,7 @@ import Testing
         node.kernel.trackTimeouts(of: server)
         node.kernel.write(.file(bytes: ByteBuffer(string: "a part"), length: 1_000), for: server)
         fleet.settle()
-        try failForRoom()
+        try failForDiskSpace()
         #expect(server.log.incoming == nil)
         #expect(removesSnapshots)
         #expect(compacts == hasSegments)
@@ -70,7 +70,7 @@ import Testing
     @Test func `an unneeded snapshot makes way for the server's next one`() throws {
         client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))
         fleet.settle()
-        try failForRoom()
+        try failForDiskSpace()
         #expect(removesSnapshots)
     }
 }

@@ -13,7 +13,7 @@ import Testing
 @Suite struct StateMemoryTests {
     @Test(arguments: [false, true])
     func `a node above its limit starts, and a halted server goes on once it fits`(hasSnapshots: Bool) async throws {
-        let rig = try await RoomRig(["a": "queue", "b": "queue"])
+        let rig = try await CapacityRig(["a": "queue", "b": "queue"])
         try await rig.enqueue(9, to: "a")
         try await rig.enqueue(8, to: "b")
         for name in hasSnapshots ? ["a", "b"] : [] { await rig.files.snapshot(on: 3, of: name) }
@@ -23,8 +23,8 @@ import Testing
         }
         try #require(halted.count == 1 && (!hasSnapshots || halted == ["a"]))
         let other = halted == ["a"] ? "b" : "a"
-        #expect(rig.fleet[3].kernel.room.states.bytes < 1 << 20)
-        #expect(try await rig.send(RoomRig.message, to: other) == nil, "a halted member blocks nobody")
+        #expect(rig.fleet[3].kernel.capacity.states.bytes < 1 << 20)
+        #expect(try await rig.send(CapacityRig.message, to: other) == nil, "a halted member blocks nobody")
         try await rig.send(Queue.Command.settle(Array(1...10)), to: other)
         let last = try rig.server(halted[0], on: 1).applied
         #expect(await rig.files.run { rig.fleet.server(halted[0], on: 3)?.failure == nil })
@@ -34,7 +34,7 @@ import Testing
     }
 
     @Test func `a halted member is replaced from the snapshot of its shrunk cluster`() async throws {
-        let rig = try await RoomRig(["c": "queue"], memory: 64 << 20, logTail: 1_000)
+        let rig = try await CapacityRig(["c": "queue"], memory: 64 << 20, logTail: 1_000)
         try await rig.enqueue(15, to: "c")
         try await rig.restart(3, memory: 2 << 20)
         try #require(rig.server("c", on: 3).failure != nil)
@@ -47,9 +47,9 @@ import Testing
     }
 
     @Test func `a tree drops history so that a halted member fits`() async throws {
-        let rig = try await RoomRig(["c": "queue", "t": "tree"], memory: 64 << 20)
+        let rig = try await CapacityRig(["c": "queue", "t": "tree"], memory: 64 << 20)
         for _ in 0..<7 {
-            try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), RoomRig.value))), to: "t")
+            try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), CapacityRig.value))), to: "t")
         }
         try await rig.restart(3, memory: 2 << 20)
         rig.fleet[3].kernel.haltForMemory(try rig.server("c", on: 3), needing: 900_000)
@@ -58,9 +58,9 @@ import Testing
     }
 
     @Test func `a tree drops history when resident memory is short`() async throws {
-        let rig = try await RoomRig(["t": "tree"], memory: 4 << 20)
+        let rig = try await CapacityRig(["t": "tree"], memory: 4 << 20)
         for _ in 0..<7 {
-            try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), RoomRig.value))), to: "t")
+            try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), CapacityRig.value))), to: "t")
         }
         let tree = try rig.server("t", on: 3)
         try #require(tree.machine.historyBytes > 500_000)
@@ -69,28 +69,28 @@ import Testing
     }
 
     @Test func `deleting allows growth, although the heap stays resident`() async throws {
-        let rig = try await RoomRig(["c": "queue"], memory: 8 << 20)
+        let rig = try await CapacityRig(["c": "queue"], memory: 8 << 20)
         try await rig.enqueue(30, to: "c")
         rig.fleet[1].kernel.measured(SystemReading(residentBytes: 7_300_000))
         await rig.files.run(milliseconds: 250)
-        #expect(try await rig.send(RoomRig.message, to: "c") != nil)
+        #expect(try await rig.send(CapacityRig.message, to: "c") != nil)
         try await rig.send(Queue.Command.settle(Array(1...20)), to: "c")
         try await rig.enqueue(1, to: "c")
     }
 
     @Test func `a restart fits after the data has moved to another cluster`() async throws {
-        let rig = try await RoomRig(["a": "queue", "b": "queue"], memory: 2 << 20)
+        let rig = try await CapacityRig(["a": "queue", "b": "queue"], memory: 2 << 20)
         try await rig.enqueue(10, to: "a")
         await rig.files.snapshot(on: 3, of: "a")
         try await rig.send(Queue.Command.settle(Array(1...10)), to: "a")
-        for _ in 0..<20 { try await rig.send(RoomRig.message, to: "b") }
+        for _ in 0..<20 { try await rig.send(CapacityRig.message, to: "b") }
         await rig.files.snapshot(on: 3, of: "b")
         try await rig.restart(3, memory: 2 << 20)
         #expect(try rig.server("a", on: 3).failure == nil && rig.server("b", on: 3).liveBytes > 1_000_000)
     }
 
     @Test func `a snapshot replaces a state beside which it would not fit`() async throws {
-        let rig = try await RoomRig(["c": "queue"], memory: 2 << 20)
+        let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         try await rig.enqueue(9, to: "c")
         for other in [1, 2] { rig.fleet.cut(rig.fleet[other], rig.fleet[3]) }
         try await rig.enqueue(1, to: "c")
@@ -100,11 +100,12 @@ import Testing
         #expect(await rig.files.run { server.counters.snapshotsInstalled == 1 })
         #expect(server.failure == nil && server.liveBytes > 1_000_000)
         try rig.fleet[3].kernel.deleteServer(server)
-        #expect(rig.fleet[3].kernel.room.states.bytes == 0 && rig.fleet[3].kernel.room.restores?.claimedBytes == 0)
+        #expect(
+            rig.fleet[3].kernel.capacity.states.bytes == 0 && rig.fleet[3].kernel.capacity.restores?.claimedBytes == 0)
     }
 
     @Test func `a cluster gets no member on a node where it does not fit`() async throws {
-        let rig = try await RoomRig([:])
+        let rig = try await CapacityRig([:])
         try await rig.restart(3, memory: 1 << 20)
         try rig.fleet.start("c", machine: "queue", on: [1, 2])
         for fits in [true, false] {

@@ -8,7 +8,7 @@ import Testing
 
 /// A write-ahead log without disk space must not prevent the removal of files.
 @Suite struct FileRemovalOnFullDiskTests {
-    private func blockLog(of node: KernelFleet.Node, in rig: RoomRig) async {
+    private func blockLog(of node: KernelFleet.Node, in rig: CapacityRig) async {
         await rig.setFreeDisk(0, on: 3)
         (node.status.diskFull, node.status.waitingForFile) = (true, true)
         node.kernel.walCompleted([], status: node.status)
@@ -16,7 +16,7 @@ import Testing
     }
 
     @Test func `a follower accepts no more entries than its disk can store`() async throws {
-        let rig = try await RoomRig(["c": "queue"])
+        let rig = try await CapacityRig(["c": "queue"])
         rig.fleet.configuration.logFileBytes = 100_000
         try await rig.restart(3, memory: nil)
         await rig.setFreeDisk(200_000, on: 3)
@@ -30,7 +30,7 @@ import Testing
     }
 
     @Test func `files are freed before the records of a snapshot and of a deletion are durable`() async throws {
-        let rig = try await RoomRig(["kept": "queue", "deleted": "queue"])
+        let rig = try await CapacityRig(["kept": "queue", "deleted": "queue"])
         let (node, kept, deleted) = (rig.fleet[3], try rig.server("kept", on: 3), try rig.server("deleted", on: 3))
         for name in ["kept", "deleted"] { try await rig.enqueue(1, to: name) }
         for server in [kept, deleted] { node.kernel.logs.flush(server, through: server.applied) }

@@ -1,23 +1,23 @@
 import Synchronization
 
-/// The memory for the states that background jobs restore. Their sizes are known only as they are read, so each job reports
-/// after each piece, and gives up if it does not fit.
-package final class RestoreRoom: Sendable {
+/// Limits the memory for the states that background jobs restore from snapshots. The size of a state is not known in
+/// advance, so a job reports the size after each chunk, and fails if the state exceeds the budget.
+package final class RestoreBudget: Sendable {
     /// What one job has taken.
     package final class Claim: Sendable {
-        private let room: RestoreRoom
+        private let budget: RestoreBudget
         private let fileBytes: Int
         private let state = Mutex((bytes: 0, read: 0, lacking: Int?.none))
 
-        package init(for fileBytes: Int, in room: RestoreRoom) {
-            self.room = room
+        package init(for fileBytes: Int, in budget: RestoreBudget) {
+            self.budget = budget
             self.fileBytes = fileBytes
         }
 
         deinit { release() }
 
         package func release() {
-            room.claimed.subtract(state.withLock { exchange(&$0.bytes, with: 0) }, ordering: .relaxed)
+            budget.claimed.subtract(state.withLock { exchange(&$0.bytes, with: 0) }, ordering: .relaxed)
         }
 
         /// About how much the whole state needs, if it did not fit.
@@ -26,13 +26,13 @@ package final class RestoreRoom: Sendable {
         /// - Returns: whether the state still fits. A small one always does.
         package func grow(to bytes: Int, afterReading count: Int) -> Bool {
             state.withLock { state in
-                let claimed = room.claimed.add(bytes - state.bytes, ordering: .relaxed).newValue
+                let claimed = budget.claimed.add(bytes - state.bytes, ordering: .relaxed).newValue
                 state.bytes = bytes
                 state.read += count
-                if bytes <= room.smallBytes || claimed <= room.free.load(ordering: .relaxed) { return true }
+                if bytes <= budget.smallBytes || claimed <= budget.free.load(ordering: .relaxed) { return true }
                 // The rest takes at least as much memory as it has bytes in the file.
                 state.lacking = bytes + max(0, fileBytes - state.read)
-                room.claimed.subtract(exchange(&state.bytes, with: 0), ordering: .relaxed)
+                budget.claimed.subtract(exchange(&state.bytes, with: 0), ordering: .relaxed)
                 return false
             }
         }

@@ -10,7 +10,7 @@ extension Kernel {
     // MARK: On the member's node
 
     /// The write-ahead log may have a separate disk, on which a replacement frees nothing.
-    private var isOutOfDiskSpace: Bool { isDataDiskFull || walStatus.diskFull && room.capacity.isDiskTight }
+    private var isOutOfDiskSpace: Bool { isDataDiskFull || walStatus.diskFull && capacity.estimator.isDiskTight }
 
     func lacksDiskSpace(_ server: HostedServer) -> Bool {
         isOutOfDiskSpace && (server.heldBack != nil || server.log.offersIgnoredUntil != nil)
@@ -19,7 +19,7 @@ extension Kernel {
     }
 
     func cannotWriteFiles(_ server: HostedServer) -> Bool {
-        room.spaceFailures.isPersistent(for: server.uid) && room.capacity.isDiskTight
+        capacity.spaceFailures.isPersistent(for: server.uid) && capacity.estimator.isDiskTight
     }
 
     /// Whether most of a server's files are obsolete, and the server has no disk space to rewrite the rest.
@@ -33,13 +33,13 @@ extension Kernel {
             .max { $0.log.storedBytes - $0.liveBytes < $1.log.storedBytes - $1.liveBytes }
     }
 
-    func isStarved(_ server: HostedServer) -> Bool { lacksDiskSpace(server) || room.halted.contains(server.slot) }
+    func isStarved(_ server: HostedServer) -> Bool { lacksDiskSpace(server) || capacity.halted.contains(server.slot) }
 
     func reportStarvedServers() {
-        room.spaceFailures.expire(at: now)
-        guard isOutOfDiskSpace || room.halted.leastBytes > 0, room.nextStarvationReport <= now else { return }
+        capacity.spaceFailures.expire(at: now)
+        guard isOutOfDiskSpace || capacity.halted.leastBytes > 0, capacity.nextStarvationReport <= now else { return }
         // Each pause between two attempts to receive a snapshot has a report.
-        room.nextStarvationReport = now + (IncomingTransfer.fullDiskPause - .seconds(1))
+        capacity.nextStarvationReport = now + (IncomingTransfer.fullDiskPause - .seconds(1))
         for server in servers where server.core.role == .leader && cannotWriteFiles(server) {
             handOverForDiskSpace(server)
         }
@@ -58,7 +58,7 @@ extension Kernel {
     private func handOverForDiskSpace(_ server: HostedServer) {
         handOver(server, because: .noRoom) { candidates in
             selfSufficient(candidates, in: server).filter {
-                server.peer(of: $0.uid)?.room.disk?.bytesWithReserve ?? 0 > 0
+                server.peer(of: $0.uid)?.freeCapacity.disk?.bytesWithReserve ?? 0 > 0
             }
         }
     }
@@ -66,18 +66,18 @@ extension Kernel {
     /// Returns `nil` if replacing the server would free nothing worthwhile, or if the free disk space is unknown.
     private func starvationReport(of server: HostedServer, isWasteful: Bool) -> StarvationReport? {
         // A halted server that fits only waits for its turn to restart.
-        let lacksMemory = room.halted.bytes(neededBy: server.slot).map { $0 > memoryForHaltedServers } ?? false
+        let lacksMemory = capacity.halted.bytes(neededBy: server.slot).map { $0 > memoryForHaltedServers } ?? false
         guard
             lacksMemory
-                || lacksDiskSpace(server) && room.capacity.room.disk != nil
+                || lacksDiskSpace(server) && capacity.estimator.free.disk != nil
                     && server.log.storedBytes > server.log.policy.idleSlackBytes
         else { return nil }
-        let capacity = room.capacity.capacity(
+        let available = capacity.estimator.capacity(
             replacing: size(of: server), storedBytes: server.log.storedBytes, isWasteful: isWasteful)
         return StarvationReport(
             member: server.stray, applied: isWasteful ? .zero : min(server.applied, server.core.durableIndex),
-            capacity: capacity,
-            spareDiskBytes: lacksMemory ? 0 : UInt64(room.capacity.room.disk?.freeBytes ?? 0) / 2)
+            capacity: available,
+            spareDiskBytes: lacksMemory ? 0 : UInt64(capacity.estimator.free.disk?.freeBytes ?? 0) / 2)
     }
 
     // MARK: On the leader's node

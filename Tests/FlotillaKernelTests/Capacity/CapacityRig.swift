@@ -9,7 +9,7 @@ import Testing
 @testable import FlotillaStorage
 
 /// Three nodes with files, whose clusters are led by the first.
-struct RoomRig {
+struct CapacityRig {
     let files: FleetFiles
     var fleet: KernelFleet { files.fleet }
 

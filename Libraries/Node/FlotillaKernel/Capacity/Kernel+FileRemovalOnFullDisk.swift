@@ -5,7 +5,9 @@ import FlotillaWire
 /// Files are normally removed only after a record in the write-ahead log is durable. If the log has no disk space for that
 /// record, the files are removed first.
 extension Kernel {
-    var isLogBlockedByDiskSpace: Bool { walStatus.diskFull && walStatus.waitingForFile && room.capacity.isDiskTight }
+    var isLogBlockedByDiskSpace: Bool {
+        walStatus.diskFull && walStatus.waitingForFile && capacity.estimator.isDiskTight
+    }
 
     /// Called once a second.
     func freeDiskSpaceForLog() {

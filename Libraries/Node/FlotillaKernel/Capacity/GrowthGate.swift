@@ -46,18 +46,21 @@ struct GrowthGate {
         if data >= mostData.bytes || now - mostData.at > Self.freeingTime { mostData = (data, now) }
     }
 
-    mutating func note(_ room: Room) {
+    mutating func note(_ freeCapacity: FreeCapacity) {
         // In a larger fleet, the commands of a node are spread over more followers.
         weight = min(weight + 1, 5)
-        leastFreeBytes = min(leastFreeBytes, min(room.memory?.freeBytes ?? .max, room.disk?.freeBytes ?? .max))
-        if room.memory?.historyBytes ?? 0 > 0 || room.disk?.historyBytes ?? 0 > 0 { isHistoryUnwanted = true }
+        leastFreeBytes = min(
+            leastFreeBytes, min(freeCapacity.memory?.freeBytes ?? .max, freeCapacity.disk?.freeBytes ?? .max))
+        if freeCapacity.memory?.historyBytes ?? 0 > 0 || freeCapacity.disk?.historyBytes ?? 0 > 0 {
+            isHistoryUnwanted = true
+        }
     }
 
     /// Whether so many bytes were deleted a moment ago. The reports may not show that yet.
-    func expectsRoom(for bytes: Int, data: Int) -> Bool { mostData.bytes - data >= bytes }
+    func expectsCapacity(for bytes: Int, data: Int) -> Bool { mostData.bytes - data >= bytes }
 
     /// - Parameter size: what the cluster has in that space already.
-    func verdict(adding bytes: Int, to size: Int, in space: Room.Space?) -> Verdict {
+    func verdict(adding bytes: Int, to size: Int, in space: FreeCapacity.Space?) -> Verdict {
         guard let space else { return .fits }
         let free = size + bytes <= space.smallBytes ? space.bytesWithReserve : space.freeBytes
         if spentBytes + bytes <= free { return .fits }

@@ -14,8 +14,8 @@ package struct SystemReading {
     }
 }
 
-/// Works out how much the clusters on this node may grow.
-struct Capacity {
+/// Estimates how much memory and disk space the clusters on this node may still use.
+struct CapacityEstimator {
     /// For how long a shortage counts as passing while the node frees room.
     private static let memoryPatience = Duration.seconds(30)
     private static let diskPatience = Duration.seconds(10)
@@ -28,7 +28,7 @@ struct Capacity {
     private var memoryShortSince: Instant?
     private var diskShortSince: Instant?
 
-    private(set) var room = Room()
+    private(set) var free = FreeCapacity()
     /// The disk space that large clusters must leave free, so that deleting still makes room.
     private(set) var diskReserve = 0
 
@@ -41,7 +41,7 @@ struct Capacity {
     private(set) var isDiskTight = false
 
     /// Whether large clusters are refused, and the node does not expect more room.
-    var lacksMemory: Bool { memoryShortSince != nil && room.memory?.isFreeing == false }
+    var lacksMemory: Bool { memoryShortSince != nil && free.memory?.isFreeing == false }
     /// Whether disk space has been short for longer than a compaction explains. It stays set until space is free again.
     private(set) var lacksDisk = false
 
@@ -64,13 +64,13 @@ struct Capacity {
     ///   - restoring: the memory of states that are being restored.
     ///   - awaited: the memory that a halted server waits for.
     mutating func update(_ states: StateLedger, restoring: Int, awaited: Int, applied: Int, at now: Instant) {
-        room.memory = memory(states, restoring: restoring, awaited: awaited, at: now)
-        room.disk = disk(states, written: applied &- appliedAtMeasurement, at: now)
+        free.memory = memory(states, restoring: restoring, awaited: awaited, at: now)
+        free.disk = disk(states, written: applied &- appliedAtMeasurement, at: now)
     }
 
     /// The largest member that fits in place of an existing member. Sizes are estimates, so an eighth is kept free.
     func capacity(replacing old: MemberSize, storedBytes: Int, isWasteful: Bool) -> MemberSize {
-        let memory = room.memory.map {
+        let memory = free.memory.map {
             old.memoryBytes + max($0.freeBytes / 8 * 7, min($0.smallBytes, $0.bytesWithReserve))
         }
         // If many members fill the disk together, none of them frees the whole reserve. Each that has shrunk contributes.
@@ -82,13 +82,15 @@ struct Capacity {
         return MemberSize(memoryBytes: memory ?? .max, diskBytes: disk ?? .max)
     }
 
-    private mutating func memory(_ states: StateLedger, restoring: Int, awaited: Int, at now: Instant) -> Room.Space? {
+    private mutating func memory(
+        _ states: StateLedger, restoring: Int, awaited: Int, at now: Instant
+    ) -> FreeCapacity.Space? {
         guard let plan else { return nil }
         let resident = measurement.residentBytes ?? 0
         let used = states.bytes + restoring
         let free = plan.states - used
         let residentFree = plan.resident(withStates: used) - resident
-        var space = Room.Space(
+        var space = FreeCapacity.Space(
             freeBytes: min(free, plan.restartLevel - states.peakBytes, residentFree),
             bytesWithReserve: min(plan.statesWithReserve - states.peakBytes, plan.residentWithReserve - resident),
             smallBytes: plan.smallState)
@@ -102,10 +104,10 @@ struct Capacity {
         return space
     }
 
-    private mutating func disk(_ states: StateLedger, written: Int, at now: Instant) -> Room.Space? {
+    private mutating func disk(_ states: StateLedger, written: Int, at now: Instant) -> FreeCapacity.Space? {
         guard let disk = measurement.disk else { return nil }
         let free = disk.freeBytes - written
-        var space = Room.Space(
+        var space = FreeCapacity.Space(
             freeBytes: free - diskReserve, bytesWithReserve: free - diskReserve / 2, smallBytes: diskReserve / 128)
         isDiskTight = space.freeBytes < (isDiskTight ? diskReserve : diskReserve / 2)
         diskShortSince = space.freeBytes < diskReserve / 16 ? diskShortSince ?? now : nil
@@ -117,7 +119,7 @@ struct Capacity {
     }
 }
 
-extension Room.Space {
+extension FreeCapacity.Space {
     /// The largest histories go first. If that is not enough, each tree keeps so little that one with few keys counts as small.
     fileprivate mutating func limitHistory(of states: StateLedger, to total: Int, isUsedUp: Bool) {
         if states.historyBytes > total {

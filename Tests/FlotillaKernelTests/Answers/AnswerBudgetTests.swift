@@ -9,7 +9,7 @@ import Testing
 @testable import FlotillaStorage
 
 /// Clients ask for more than they read, or than the node has time for.
-@Suite struct AnswerRoomTests {
+@Suite struct AnswerBudgetTests {
     private static let get = KeyValue.Query.get(KeyValue.Key("k"))
     private let fleet: KernelFleet
     private let busy: HostedServer

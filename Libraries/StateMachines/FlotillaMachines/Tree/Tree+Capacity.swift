@@ -19,7 +19,7 @@ extension Tree {
     }
 
     /// Throws if the tree is full. Called before adding a value, a lease or a trigger.
-    func checkRoom() throws(Refusal) {
+    func checkCapacity() throws(Refusal) {
         guard isFull else { return }
         throw Refusal(
             .full,

@@ -10,18 +10,18 @@ extension Kernel {
     private struct Voter {
         let uid: ServerUID
         let node: NodeName
-        let room: Room
+        let freeCapacity: FreeCapacity
     }
 
     private func runningVoters(of server: HostedServer) -> [Voter] {
         server.core.configuration.voters.compactMap { member in
-            reportedRoom(of: member.nodeID).map { Voter(uid: member.uid, node: member.id.node, room: $0) }
+            reportedCapacity(of: member.nodeID).map { Voter(uid: member.uid, node: member.id.node, freeCapacity: $0) }
         }
     }
 
     /// `nil` for a node that is down.
-    private func reportedRoom(of node: NodeID) -> Room? {
-        node == identity.id ? room.capacity.room : peersByID[node].flatMap { $0.isUp ? $0.room : nil }
+    private func reportedCapacity(of node: NodeID) -> FreeCapacity? {
+        node == identity.id ? capacity.estimator.free : peersByID[node].flatMap { $0.isUp ? $0.freeCapacity : nil }
     }
 
     /// Those of the voters that lack disk space; none if the others are a majority.
@@ -34,10 +34,10 @@ extension Kernel {
     func refusalOfGrowth(by bytes: Int, of server: HostedServer, on link: Link) -> FlotillaError? {
         let voters = runningVoters(of: server)
         func memory(_ voter: Voter) -> GrowthGate.Verdict {
-            room.gate.verdict(adding: bytes, to: stateBytes(of: server), in: voter.room.memory)
+            capacity.gate.verdict(adding: bytes, to: stateBytes(of: server), in: voter.freeCapacity.memory)
         }
         func disk(_ voter: Voter) -> GrowthGate.Verdict {
-            room.gate.verdict(adding: bytes, to: server.liveBytes, in: voter.room.disk)
+            capacity.gate.verdict(adding: bytes, to: server.liveBytes, in: voter.freeCapacity.disk)
         }
         func reason(where lacks: (GrowthGate.Verdict) -> Bool) -> String? {
             let withoutMemory = voters.filter { lacks(memory($0)) }
@@ -53,21 +53,23 @@ extension Kernel {
         // A new leader does not know yet which commands are copies of applied ones.
         let isFinal =
             link.features.understandsNoRoom && server.appliedTerm == server.core.term
-            && !room.gate.expectsRoom(for: bytes, data: room.states.dataBytes)
+            && !capacity.gate.expectsCapacity(for: bytes, data: capacity.states.dataBytes)
         return FlotillaError(isFinal ? .noRoom : .busy, "\(final); delete data, or add capacity")
     }
 
     /// The ledger of a node without a limit may be a second behind.
-    func stateBytes(of server: HostedServer) -> Int { server.machine.estimatedMemoryBytes ?? room.states[server.slot] }
+    func stateBytes(of server: HostedServer) -> Int {
+        server.machine.estimatedMemoryBytes ?? capacity.states[server.slot]
+    }
 
     /// Has a leader's machine drop history where growth would otherwise be refused.
     func dropHistoryIfUnwanted(of server: HostedServer, effects: inout Effects) {
-        guard room.gate.isHistoryUnwanted, case let bytes = server.machine.historyBytes, bytes > 0 else { return }
-        func isUnwanted(in space: Room.Space?) -> Bool { (1..<bytes).contains(space?.historyBytes ?? 0) }
+        guard capacity.gate.isHistoryUnwanted, case let bytes = server.machine.historyBytes, bytes > 0 else { return }
+        func isUnwanted(in space: FreeCapacity.Space?) -> Bool { (1..<bytes).contains(space?.historyBytes ?? 0) }
         let voters = runningVoters(of: server)
         guard
-            voters.contains(where: { isUnwanted(in: $0.room.memory) })
-                || !blocking(voters, of: server, lacksDisk: { isUnwanted(in: $0.room.disk) }).isEmpty
+            voters.contains(where: { isUnwanted(in: $0.freeCapacity.memory) })
+                || !blocking(voters, of: server, lacksDisk: { isUnwanted(in: $0.freeCapacity.disk) }).isEmpty
         else { return }
         server.machine.dropHistory(effects: &effects)
     }

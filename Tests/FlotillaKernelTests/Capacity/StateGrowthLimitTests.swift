@@ -12,34 +12,34 @@ import Testing
 /// Near a limit, leaders refuse the commands that need room, and take all others.
 @Suite struct StateGrowthLimitTests {
     @Test func `the smallest running voter sets the limit, and deleting makes room`() async throws {
-        let rig = try await RoomRig(["large": "queue", "small": "kv"])
+        let rig = try await CapacityRig(["large": "queue", "small": "kv"])
         try await rig.restart(3, memory: 2 << 20)
         try await rig.enqueue(10, to: "large")
         let last = try rig.server("large", on: 1).core.lastIndex
-        let refusal = try await rig.send(RoomRig.message, to: "large")
+        let refusal = try await rig.send(CapacityRig.message, to: "large")
         #expect(
             refusal?.code == .noRoom
                 && refusal?.message.contains("memory-max-bytes leaves no memory for more data on n3;") == true
         )
-        #expect(try await rig.send(RoomRig.message, to: "large", features: 0)?.code == .busy, "for an old client")
+        #expect(try await rig.send(CapacityRig.message, to: "large", features: 0)?.code == .busy, "for an old client")
         #expect(try rig.server("large", on: 1).core.lastIndex == last)
         #expect(try await rig.send(Queue.Command.settle([1, 2]), to: "large") == nil)
         try await rig.enqueue(2, to: "large")
         rig.fleet.kill(rig.fleet[3])
         try await rig.enqueue(2, to: "large")
         try await rig.restart(3, memory: 2 << 20)
-        #expect(rig.fleet[3].kernel.room.capacity.room.memory?.freeBytes == 0)
+        #expect(rig.fleet[3].kernel.capacity.estimator.free.memory?.freeBytes == 0)
         #expect(await rig.files.put("a", "b", of: "small"))
     }
 
     @Test func `the copy of an applied command gets its reply`() async throws {
-        let rig = try await RoomRig(["c": "queue"], memory: 2 << 20)
+        let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         let client = rig.fleet.client(of: rig.fleet[1])
         client.ask(.openSession(try rig.server("c", on: 1).uid, home: nil, timeoutMilliseconds: 1_000))
         let id = try #require(rig.server("c", on: 1).machine.sessions.ids.first)
         func send(_ serial: UInt64) async throws -> FlotillaError? {
             let session = CommandPrefix.Session(id: id, serial: serial, lowestOpenSerial: 1)
-            return try await rig.send(RoomRig.message, to: "c", prefix: CommandPrefix(session: session))
+            return try await rig.send(CapacityRig.message, to: "c", prefix: CommandPrefix(session: session))
         }
         for serial: UInt64 in 1...10 { #expect(try await send(serial) == nil) }
         #expect(try await send(11)?.code == .noRoom)
@@ -47,36 +47,37 @@ import Testing
     }
 
     @Test func `resident memory stops growth whatever the machines estimate`() async throws {
-        let rig = try await RoomRig(["c": "queue"], memory: 2 << 20)
+        let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         rig.fleet[2].kernel.measured(SystemReading(residentBytes: 1_900_000))
         await rig.files.run(milliseconds: 250)
-        #expect(try await rig.send(RoomRig.message, to: "c")?.code == .busy)
+        #expect(try await rig.send(CapacityRig.message, to: "c")?.code == .busy)
         rig.fleet[2].kernel.measured(SystemReading(residentBytes: 100_000))
         await rig.files.run(milliseconds: 250)
         try await rig.enqueue(1, to: "c")
     }
 
     @Test func `a refusal is not final while a snapshot holds memory`() async throws {
-        let rig = try await RoomRig(["c": "queue"], memory: 2 << 20)
+        let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         try await rig.enqueue(1, to: "c")
         let kernel = rig.fleet[2].kernel
         kernel.measured(SystemReading(residentBytes: 1_900_000))
         kernel.takeSnapshotSoon(of: try rig.server("c", on: 2))
         // The fleet alone runs no jobs.
         rig.fleet.run(milliseconds: 31_000)
-        #expect(try await rig.send(RoomRig.message, to: "c")?.code == .busy)
+        #expect(try await rig.send(CapacityRig.message, to: "c")?.code == .busy)
         rig.fleet.run(milliseconds: 31_000)
-        #expect(try await rig.send(RoomRig.message, to: "c")?.code == .noRoom)
+        #expect(try await rig.send(CapacityRig.message, to: "c")?.code == .noRoom)
     }
 
     @Test func `commands that wait for a majority count as growth`() async throws {
-        let rig = try await RoomRig(["c": "queue"], memory: 8 << 20)
+        let rig = try await CapacityRig(["c": "queue"], memory: 8 << 20)
         try await rig.enqueue(39, to: "c")
         for node in [2, 3] { rig.fleet[node].hasPromptDisk = false }
         let client = rig.fleet.client(of: rig.fleet[1], features: Hello.noRoomFeature)
         var refusals: [FlotillaError?] = []
         for _ in 0..<3 {
-            let number = client.submit([RoomRig.encoded(RoomRig.message)], to: try rig.server("c", on: 1).uid)[0]
+            let number = client.submit([CapacityRig.encoded(CapacityRig.message)], to: try rig.server("c", on: 1).uid)[
+                0]
             await rig.files.run(milliseconds: 250)
             refusals.append(client.rejections[number])
         }
@@ -84,16 +85,16 @@ import Testing
     }
 
     @Test func `a command right after a delete is not refused for good`() async throws {
-        let rig = try await RoomRig(["c": "queue"], memory: 2 << 20)
+        let rig = try await CapacityRig(["c": "queue"], memory: 2 << 20)
         try await rig.enqueue(10, to: "c")
         rig.fleet.client(of: rig.fleet[1]).submit(
-            [RoomRig.encoded(Queue.Command.settle([1, 2]))], to: try rig.server("c", on: 1).uid)
-        #expect(try await rig.send(RoomRig.message, to: "c")?.code == .busy)
+            [CapacityRig.encoded(Queue.Command.settle([1, 2]))], to: try rig.server("c", on: 1).uid)
+        #expect(try await rig.send(CapacityRig.message, to: "c")?.code == .busy)
         try await rig.enqueue(1, to: "c")
     }
 
     @Test func `a tree with few keys counts as small on a full node, whatever history it had`() async throws {
-        let rig = try await RoomRig(["c": "queue", "t": "tree"], memory: 2 << 20)
+        let rig = try await CapacityRig(["c": "queue", "t": "tree"], memory: 2 << 20)
         for bytes in [25_000, 1] {
             try await rig.send(
                 Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), ByteBuffer(repeating: 0, count: bytes)))), to: "t")
@@ -107,20 +108,22 @@ import Testing
     }
 
     @Test func `a tree drops history rather than be refused`() async throws {
-        let rig = try await RoomRig(["c": "tree"], memory: 8 << 20)
+        let rig = try await CapacityRig(["c": "tree"], memory: 8 << 20)
         for _ in 0..<60 {
             #expect(
-                try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), RoomRig.value))), to: "c")?.code
+                try await rig.send(Tree.Command.perform(.put(Tree.Put(Tree.Key("/a"), CapacityRig.value))), to: "c")?
+                    .code
                     != .noRoom)
         }
         #expect(try rig.server("c", on: 2).counters.entriesApplied > 55)
-        #expect(rig.fleet[2].kernel.room.states.bytes < 4 << 20)
+        #expect(rig.fleet[2].kernel.capacity.states.bytes < 4 << 20)
     }
 
     @Test func `growth needs disk space on a majority, and deleting every other value frees it`() async throws {
-        let rig = try await RoomRig(["c": "kv", "small": "kv"])
+        let rig = try await CapacityRig(["c": "kv", "small": "kv"])
         func put(_ number: Int) async throws -> FlotillaError.Code? {
-            try await rig.send(KeyValue.Command.put(KeyValue.Key("\(number)"), RoomRig.value, ifIndex: nil), to: "c")?
+            try await rig.send(
+                KeyValue.Command.put(KeyValue.Key("\(number)"), CapacityRig.value, ifIndex: nil), to: "c")?
                 .code
         }
         await rig.setFreeDisk(2_000_000, on: 2)
@@ -139,14 +142,14 @@ import Testing
     }
 
     @Test func `the disk keeps room for a whole snapshot, however small it is`() async throws {
-        let rig = try await RoomRig(["c": "queue"])
+        let rig = try await CapacityRig(["c": "queue"])
         try await rig.enqueue(30, to: "c")
         await rig.setFreeDisk(3_000_000, on: 1, 2, 3)
-        #expect(try await rig.send(RoomRig.message, to: "c")?.message.contains("disk is nearly full") == true)
+        #expect(try await rig.send(CapacityRig.message, to: "c")?.message.contains("disk is nearly full") == true)
     }
 
     @Test func `no lease expires while its leader refuses renewals`() async throws {
-        let rig = try await RoomRig(["c": "tree"])
+        let rig = try await CapacityRig(["c": "tree"])
         func leases() throws -> UInt64? {
             try rig.server("c", on: 1).machine.overview.first { $0.name == "tree_leases" }?.value
         }

@@ -8,7 +8,7 @@ import FlotillaWire
 /// `Kernel+StateGrowthLimits` rejects the commands that add data earlier, when memory or disk space is nearly used up.
 extension Kernel {
     /// Returns the error for `count` commands with a total size of `bytes`, or `nil` if the commands fit.
-    func refusalForRoom(by server: HostedServer, on link: Link, count: Int, bytes: Int) -> FlotillaError? {
+    func refusalForBackpressure(by server: HostedServer, on link: Link, count: Int, bytes: Int) -> FlotillaError? {
         if link.openCommands + count > Limits.openCommandsPerConnection {
             return FlotillaError(
                 .busy, "more than \(Limits.openCommandsPerConnection) commands are open on this connection")
@@ -33,10 +33,10 @@ extension Kernel {
         guard !isFull else { return nil }
         let voters = server.core.peerOverview.filter { $0.isVoter && $0.isUp }
         let full = voters.filter { isFull($0.uid, of: server) }.compactMap { server.name(of: $0.uid)?.node.description }
-        func hasRoom(_ uid: ServerUID) -> Bool {
+        func hasCapacity(_ uid: ServerUID) -> Bool {
             uid == server.uid || server.core.isUp(uid) && !isFull(uid, of: server)
         }
-        guard !full.isEmpty, !server.core.configuration.hasMajority(where: hasRoom) else {
+        guard !full.isEmpty, !server.core.configuration.hasMajority(where: hasCapacity) else {
             return nil
         }
         return FlotillaError(

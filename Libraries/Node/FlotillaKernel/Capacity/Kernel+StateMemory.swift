@@ -13,40 +13,41 @@ extension Kernel {
         let bytes =
             server.machine.estimatedMemoryBytes
             ?? (server.machine is AbsentMachine ? 0 : Int(clamping: server.log.snapshots.newestBytes))
-        room.states.note(bytes: bytes, history: server.machine.historyBytes, of: server.slot)
-        if let plan = room.capacity.plan { room.restores?.setFree(plan.ceiling - room.states.bytes) }
+        capacity.states.note(bytes: bytes, history: server.machine.historyBytes, of: server.slot)
+        if let plan = capacity.estimator.plan { capacity.restores?.setFree(plan.ceiling - capacity.states.bytes) }
     }
 
     /// Also estimates the next snapshot. It has at most what is in memory, since values in the log stay there.
     func measureStateAndSnapshot(of server: HostedServer) {
         measureState(of: server)
-        room.states.note(nextSnapshot: min(room.states[server.slot], server.liveBytes), of: server.slot)
+        capacity.states.note(nextSnapshot: min(capacity.states[server.slot], server.liveBytes), of: server.slot)
     }
 
     /// Called when a snapshot is durable, from which restarts begin now.
     func forgetEarlierSizes(of server: HostedServer) {
-        if room.capacity.plan != nil, room.states.hasShrunk(server.slot) {
+        if capacity.estimator.plan != nil, capacity.states.hasShrunk(server.slot) {
             // New members must begin from it too. They would apply the whole log if its first entry were still there.
             logs.limitTail(of: server, toAfter: LogIndex(1))
         }
-        room.states.snapshotEnded(of: server.slot)
+        capacity.states.snapshotEnded(of: server.slot)
         if server.hasMachine { measureStateAndSnapshot(of: server) }
     }
 
     /// Gives a server another machine, whose size does not continue that of the old one.
     func setMachine(_ machine: HostedMachine, of server: HostedServer) {
         server.machine = machine
-        room.states.remove(server.slot)
+        capacity.states.remove(server.slot)
         measureStateAndSnapshot(of: server)
     }
 
     /// Called after a server has applied entries, if the node has a memory limit.
     @inline(never)
     func haltIfTooLarge(_ server: HostedServer, _ plan: MemoryPlan) {
-        let before = room.states[server.slot]
+        let before = capacity.states[server.slot]
         measureState(of: server)
-        let bytes = room.states[server.slot]
-        guard room.states.bytes > plan.ceiling, bytes > max(before, plan.smallState), mayHaltForMemory(server) else {
+        let bytes = capacity.states[server.slot]
+        guard capacity.states.bytes > plan.ceiling, bytes > max(before, plan.smallState), mayHaltForMemory(server)
+        else {
             return
         }
         haltForMemory(server, needing: bytes)
@@ -64,28 +65,30 @@ extension Kernel {
             + "increase that limit, or delete data"
         halt(server, MachineFailure(index: server.applied.next, message: message), isLocal: true)
         setMachine(AbsentMachine(), of: server)
-        room.halted.add(server.slot, needing: bytes, at: now)
+        capacity.halted.add(server.slot, needing: bytes, at: now)
     }
 
     /// Takes the snapshots that lower what a restart needs, and restarts a halted server that fits. Called once a second.
     func checkStateMemory() {
-        guard let plan = room.capacity.plan else { return }
-        if room.states.peakBytes > max(plan.snapshotLevel, room.states.bytes + plan.snapshotLevel - plan.states) {
-            for slot in room.states.mostShrunk {
+        guard let plan = capacity.estimator.plan else { return }
+        if capacity.states.peakBytes > max(plan.snapshotLevel, capacity.states.bytes + plan.snapshotLevel - plan.states)
+        {
+            for slot in capacity.states.mostShrunk {
                 if let server = servers[slot: slot], !server.log.work.isWritingSnapshot { takeSnapshotSoon(of: server) }
             }
         }
-        guard room.restores?.claimedBytes == 0, let slot = room.halted.next(within: memoryForHaltedServers, at: now),
+        guard capacity.restores?.claimedBytes == 0,
+            let slot = capacity.halted.next(within: memoryForHaltedServers, at: now),
             let server = servers[slot: slot], stopServer(of: server.creation.clusterName) == nil
         else { return }
         stopped.restarting.insert(server.uid)
     }
 
-    var memoryForHaltedServers: Int { (room.capacity.plan?.statesWithReserve ?? .max) - room.states.bytes }
+    var memoryForHaltedServers: Int { (capacity.estimator.plan?.statesWithReserve ?? .max) - capacity.states.bytes }
 
     /// How many bytes a server reads from its segments at a time to apply them. After a restart all may do so at once.
     var replayBytes: Int {
-        let share = room.capacity.plan.map { max(16 << 10, $0.replay / max(1, servers.runningCount)) }
+        let share = capacity.estimator.plan.map { max(16 << 10, $0.replay / max(1, servers.runningCount)) }
         return min(configuration.applyBytesPerTurn, share ?? .max)
     }
 }

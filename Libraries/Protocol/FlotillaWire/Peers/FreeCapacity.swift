@@ -3,7 +3,7 @@ import NIOCore
 /// The memory and disk space that are available to the clusters on a node.
 ///
 /// Pings carry these values, so that a leader can reject commands for which a follower has no capacity.
-package struct Room: Equatable, Sendable {
+package struct FreeCapacity: Equatable, Sendable {
     /// The available capacity of one resource, either memory or disk space.
     package struct Space: Equatable, Sendable {
         /// The bytes that any cluster may add.
@@ -32,7 +32,7 @@ package struct Room: Equatable, Sendable {
     package init() {}
 }
 
-extension Room: WireCodable {
+extension FreeCapacity: WireCodable {
     package func encode(into buffer: inout ByteBuffer) {
         for space in [memory, disk] {
             buffer.writeBool(space != nil)
@@ -46,7 +46,7 @@ extension Room: WireCodable {
     }
 }
 
-extension Room.Space: WireCodable {
+extension FreeCapacity.Space: WireCodable {
     package func encode(into buffer: inout ByteBuffer) {
         for bytes in [freeBytes, bytesWithReserve, smallBytes, historyBytes] { buffer.writeLittle(UInt64(bytes)) }
         buffer.writeBool(isFreeing)

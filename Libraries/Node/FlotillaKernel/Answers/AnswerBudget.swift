@@ -1,10 +1,11 @@
 import DequeModule
 import FlotillaWire
 
-/// The memory that a node spends on answering clients: 64 to 128 MiB, shared among flows.
+/// Limits the memory that a node uses to respond to clients to 64 to 128 MiB, and divides that memory among flows.
 ///
-/// Requests that wait get one half. Reads from segments and unsent output get the other, so answering always proceeds.
-final class AnswerRoom {
+/// Waiting requests may use one half. Reads from segments and unsent output use the other half, so that waiting
+/// requests cannot block responses.
+final class AnswerBudget {
     /// A connection with this many unsent bytes gets no more answers.
     static let connectionBytes = 1 << 20
     /// What one read from segments reserves. It returns more only if a single query needs that.
@@ -111,7 +112,7 @@ final class AnswerRoom {
     }
 
     /// Whether `settle` may find more room once this turn's output is sent.
-    var expectsRoom: Bool { hasReleased || links.contains(where: \.isDirty) }
+    var expectsCapacity: Bool { hasReleased || links.contains(where: \.isDirty) }
 
     // MARK: Reads from segments
 

@@ -1,0 +1,92 @@
+import FlotillaConsensus
+import FlotillaLog
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+
+/// Updates this node's free capacity from the measurements of the kernel's owner, and reports the capacity to
+/// operators.
+extension Kernel {
+    /// Tells the kernel what the system reports. Without that, it takes its disk to have room until a write fails.
+    package func measured(_ measurement: SystemReading) {
+        capacity.backlog.setLimit(freeBytes: measurement.disk?.freeBytes, fileBytes: configuration.logFileBytes)
+        capacity.estimator.note(measurement, largestSnapshot: capacity.states.largestSnapshot, applied: appliedBytes)
+    }
+
+    /// Called with the periodic checks.
+    func updateCapacity() {
+        updateReservations()
+        updateOwnCapacity()
+        let unapplied =
+            capacity.gate.mayBeExceeded(byEntries: entryMemory.bytes)
+            ? servers.reduce(0) { $0 + $1.unappliedGrowth } : 0
+        capacity.gate.beginPeriod(unapplied: unapplied, data: capacity.states.dataBytes, at: now)
+        capacity.gate.note(capacity.estimator.free)
+        for peer in peers where peer.isUp { capacity.gate.note(peer.freeCapacity) }
+    }
+
+    func updateOwnCapacity() {
+        let wasTight = capacity.estimator.isDiskTight
+        if wasTight, isRewritingLargeState { capacity.estimator.expectDiskSpace() }
+        if capacity.estimator.isShortOfMemory, isWritingLargeSnapshot { capacity.estimator.expectMemory() }
+        capacity.estimator.update(
+            capacity.states, restoring: restoringBytes, awaited: capacity.halted.leastBytes, applied: appliedBytes,
+            at: now)
+        guard capacity.estimator.isDiskTight, !wasTight else { return }
+        discarded.tidy(by: now)
+        for server in servers where logs.resumeReclaiming(of: server) { sweep.markActive(server.slot) }
+    }
+
+    private var restoringBytes: Int { capacity.restores?.claimedBytes ?? 0 }
+
+    func isLargeOnDisk(_ server: HostedServer) -> Bool {
+        server.liveBytes > capacity.estimator.free.disk?.smallBytes ?? 0
+    }
+
+    var isRewritingLargeState: Bool {
+        jobs.values.contains { $0.work.logJob?.rewritesData == true && servers[$0.server].map(isLargeOnDisk) == true }
+    }
+
+    /// The state of a deleted server may have been large.
+    private var isWritingLargeSnapshot: Bool {
+        jobs.values.contains { job in
+            guard job.work.logJob?.writesSnapshot == true else { return false }
+            return servers[job.server].map {
+                capacity.states.peak(of: $0.slot) > capacity.estimator.plan?.smallState ?? 0
+            }
+                ?? true
+        }
+    }
+
+    /// The memory that the kernel knows to be in use.
+    package var countedBytes: Int { capacity.states.bytes + entryMemory.bytes + answerBudget.usedBytes }
+
+    /// Why the large clusters on this node can't grow; `nil` if they can.
+    package var capacityShortage: String? {
+        capacity.estimator.lacksMemory ? Self.noMemory : capacity.estimator.lacksDisk ? Self.noDisk : nil
+    }
+
+    static let noMemory = "memory-max-bytes leaves no memory for more data"
+    static let noDisk = "the data disk is nearly full"
+
+    var capacityValues: [NamedValue] {
+        [
+            NamedValue("state_bytes", UInt64(capacity.states.bytes + restoringBytes)),
+            NamedValue("history_bytes", UInt64(capacity.states.historyBytes)),
+            NamedValue("state_max_bytes", UInt64(capacity.estimator.plan?.states ?? 0)),
+            NamedValue("memory_table_max_bytes", UInt64(clamping: configuration.memoryTableBytes)),
+            NamedValue("disk_reserve_bytes", UInt64(capacity.estimator.diskReserve)),
+            NamedValue("growth_refused", capacityShortage == nil ? 0 : 1),
+        ]
+    }
+}
+
+extension HostedServer {
+    /// About how much a leader's entries add to its state once they are applied.
+    fileprivate var unappliedGrowth: Int {
+        guard core.role == .leader, failure == nil, table.contains(applied.next) else { return 0 }
+        return table.regions(from: applied.next, through: table.lastIndex).reduce(0) {
+            $0 + $1.bytes.readableBytes + 256 * $1.count
+        }
+    }
+}
