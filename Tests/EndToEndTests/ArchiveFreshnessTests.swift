@@ -116,7 +116,7 @@ import Testing
 
     @Test func `a cluster that does not exist and a file that was removed show in the metrics`() async throws {
         try await ArchiverStage.with(1) { stage in
-            let port = try FreePorts.take(1)[0]
+            let port = try FreePorts.find(1)[0]
             let archiver = try stage.startArchiver("--clusters", "kv,typo", "--listen", "127.0.0.1:\(port)")
             try await stage.wait(forMetric: "missing_clusters", at: port) { $0 == 1 }
             try await stage.wait(forMetric: "snapshots_total", at: port) { $0 > 0 }

@@ -29,7 +29,7 @@ struct EncryptedPagesTests {
         try await prepare()
         try await LocalCluster.with(1, flags: ["--certs-dir", "\(folder)/node/n1"]) { cluster in
             try await ProgramProcess.Group.with(in: cluster.directory) { programs in
-                let ports = try FreePorts.take(2)
+                let ports = try FreePorts.find(2)
                 let common = ["--endpoints", cluster.endpointList, "--web-password-file", password]
                 let exporter = try programs.start(
                     "flotilla-exporter",
@@ -72,7 +72,7 @@ struct EncryptedPagesTests {
         let configuration = directory.appending(path: "prometheus.yml").path(percentEncoded: false)
         try "global: { scrape_interval: 1s }\nscrape_configs:\n\(jobs.joined(separator: "\n"))\n"
             .write(toFile: configuration, atomically: true, encoding: .utf8)
-        let address = "127.0.0.1:\(try FreePorts.take(1)[0])"
+        let address = "127.0.0.1:\(try FreePorts.find(1)[0])"
         let data = directory.appending(path: "prometheus").path(percentEncoded: false)
         _ = try programs.start(
             "/usr/bin/prometheus",

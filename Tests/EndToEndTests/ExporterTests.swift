@@ -38,7 +38,7 @@ import Testing
     private func onStage(_ flags: [String] = [], _ body: (Stage) async throws -> Void) async throws {
         try await LocalCluster.with(3) { cluster in
             try await ProgramProcess.Group.with(in: cluster.directory) { programs in
-                let port = try FreePorts.take(1)[0]
+                let port = try FreePorts.find(1)[0]
                 let process = try programs.start(
                     "flotilla-exporter", ["--endpoints", cluster.endpointList, "--listen", "127.0.0.1:\(port)"] + flags)
                 _ = try await eventually("it is ready") { process.printed.contains("ready exporter") ? true : nil }
@@ -134,7 +134,7 @@ import Testing
                 scheme: \(stage.exporter.scheme)
                 static_configs: [{ targets: ["\(stage.exporter.address)"] }]
             """.write(toFile: configuration, atomically: true, encoding: .utf8)
-            let address = "127.0.0.1:\(try FreePorts.take(1)[0])"
+            let address = "127.0.0.1:\(try FreePorts.find(1)[0])"
             let data = stage.cluster.directory.appending(path: "prometheus").path(percentEncoded: false)
             _ = try stage.programs.start(
                 "/usr/bin/prometheus",
@@ -168,7 +168,7 @@ import Testing
     @Test func `alerts and dashboards ask for metrics that there are, of the archiver too`() async throws {
         try await onStage { stage in
             #expect(try await flotilla("put", "a", "1", endpoints: stage.cluster.endpointList).status == 0)
-            let port = try FreePorts.take(1)[0]
+            let port = try FreePorts.find(1)[0]
             let page = FleetCertificates.page(on: port)
             let database = stage.cluster.directory.appending(path: "archive.db").path(percentEncoded: false)
             _ = try stage.programs.start(

@@ -66,7 +66,7 @@ final class LocalCluster {
         try FileManager.default.createDirectory(at: directory, withIntermediateDirectories: true)
         // Small files: what is tested is not how fast a disk fills.
         self.flags = ["--command-max-bytes", "1048576", "--wal-max-size-bytes", "8388608"] + flags
-        ports = try FreePorts.take(count)
+        ports = try FreePorts.find(count)
     }
 
     private func process(

@@ -12,7 +12,7 @@ import Testing
 struct ShopTests {
     private let ports: [UInt16]
 
-    init() throws { ports = try FreePorts.take(3) }
+    init() throws { ports = try FreePorts.find(3) }
 
     @Test func `no order is lost while processes are killed and upgraded`() async throws {
         try await StoreHosts.with(3, running: "ShopServer", flags: { ["--port", "\(ports[$0])"] }) { hosts in

@@ -45,7 +45,7 @@ final class StoreHosts {
         _ group: ProgramProcess.Group
     ) throws {
         (self.program, self.flags, self.directory, self.group) = (program, flags, directory, group)
-        addresses = try FreePorts.take(count).map { "127.0.0.1:\($0)" }
+        addresses = try FreePorts.find(count).map { "127.0.0.1:\($0)" }
         var configuration = ClientConfiguration()
         configuration.timeout = .seconds(60)
         client = try FlotillaClient(to: addresses, configuration: configuration)

@@ -20,7 +20,7 @@ import Testing
     private let log = LoggedLines()
     private let ports: [UInt16]
 
-    init() throws { ports = try FreePorts.take(2) }
+    init() throws { ports = try FreePorts.find(2) }
 
     deinit { try? FileManager.default.removeItem(atPath: directory) }
 

@@ -42,7 +42,7 @@ final class Fleet {
     let directory = NSTemporaryDirectory() + "flotilla-services-" + UUID().uuidString
     private var running: [Int: (service: StoreService, task: Task<Void, any Error>)] = [:]
 
-    private init(_ count: Int) throws { addresses = try FreePorts.take(count).map { "127.0.0.1:\($0)" } }
+    private init(_ count: Int) throws { addresses = try FreePorts.find(count).map { "127.0.0.1:\($0)" } }
 
     /// Runs a test with so many machines, none of which runs the program yet.
     static func run(_ count: Int, _ test: (Fleet) async throws -> Void) async throws {

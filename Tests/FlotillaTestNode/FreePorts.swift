@@ -14,7 +14,7 @@ public enum FreePorts {
 
     /// Different ports that nobody uses now. They are below those that the system gives to connections, so that none of
     /// these takes one before its process does.
-    public static func take(_ count: Int) throws -> [UInt16] {
+    public static func find(_ count: Int) throws -> [UInt16] {
         var held: [Int32] = []
         defer { for descriptor in held { close(descriptor) } }
         var ports: [UInt16] = []

@@ -58,7 +58,7 @@ inline store(node) {
     storedOn[ballot] = storedOn[ballot] | (1 << node)
 }
 
-inline takePart(node) {
+inline participate(node) {
     if
     :: d_step {
         ballot >= FIRST_CENSUS && voters[ballot] == 0 && promised[node] < ballot;
@@ -75,7 +75,7 @@ inline takePart(node) {
 proctype Catalogue(byte ballot) {
 end:
     do
-    :: takePart(0) :: takePart(1) :: takePart(2)
+    :: participate(0) :: participate(1) :: participate(2)
     /* A census ends once all members of the new catalogue have its names. */
     :: d_step {
         voters[ballot] == 0 && COUNT(answered[ballot]) >= NEEDED && !HAS(failed, ballot);

@@ -22,7 +22,7 @@ extension Kernel {
 
     /// Breaks the cycles of references between servers, peers and connections, which would keep all of them in memory.
     /// The kernel can't be used afterwards.
-    package func takeApart() {
+    package func tearDown() {
         for server in hostedServers {
             server.members.removeAll()
             server.sharingPeers.removeAll()

@@ -136,7 +136,7 @@ extension NodeRuntime {
     /// Logs why nobody knows who has connected.
     private func noteFailure(_ text: String) {
         guard let security else { return }
-        let unlogged = security.failures.takeUnlogged(at: Self.now)
+        let unlogged = security.failures.resetUnloggedCount(at: Self.now)
         if unlogged > 0 { logger.notice("so did \(unlogged) other connections") }
         if security.failures.add(at: Self.now) { logger.notice("\(text)") }
     }

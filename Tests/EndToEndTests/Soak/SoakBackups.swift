@@ -54,7 +54,7 @@ import Foundation
         let stores = Self.loads.map { SoakStore($0, client: client, on: stage) }
         self.stores = stores
         usage = SoakUsage(of: stage.nodes) { stores.reduce(0) { $0 + $1.liveBytes } }
-        metricsPort = try FreePorts.take(1)[0]
+        metricsPort = try FreePorts.find(1)[0]
         let copy = "'\(stage.directory.path())'/\"$FLOTILLA_COPY_CLUSTER\""
         archiver = try stage.startProgram(
             "flotilla-archiver",

@@ -11,7 +11,7 @@ extension SoakFleet {
     func replaceByStranger(_ node: SoakNode, for duration: Duration) async throws {
         guard arrivals.isIdle else { return }
         try await strangers.perform {
-            let port = try FreePorts.take(1)[0]
+            let port = try FreePorts.find(1)[0]
             let stranger = try Self.makeNode(
                 node.name, at: SoakNode.Ports(own: port, relay: port), flags: [], on: stage)
             var failure: (any Error)?

@@ -49,7 +49,7 @@ import Foundation
 
     func allocatePorts(_ count: Int) async throws -> [SoakNode.Ports] {
         var ports: [SoakNode.Ports] = []
-        for own in try FreePorts.take(count) {
+        for own in try FreePorts.find(count) {
             ports.append(SoakNode.Ports(own: own, relay: try await network.openRelay(to: own)))
         }
         return ports

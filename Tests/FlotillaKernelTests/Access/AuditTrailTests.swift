@@ -14,7 +14,9 @@ import Testing
             trail.begin(AuditTrail.Request(link: .none, correlation: $0), record, at: start)
         }
         #expect(dropped.map(\.outcome) == [.unknown])
-        let expired = [89, 90, 91].map { trail.takeExpired(at: start + .seconds($0)).count { $0.outcome == .unknown } }
+        let expired = [89, 90, 91].map {
+            trail.removeExpired(at: start + .seconds($0)).count { $0.outcome == .unknown }
+        }
         #expect(expired == [0, 4_096, 0])
     }
 }

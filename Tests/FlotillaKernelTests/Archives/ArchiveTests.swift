@@ -146,7 +146,7 @@ import Testing
 
     @Test func `a snapshot is kept until a client has all of it, or has stopped reading`() throws {
         let (fleet, server, client) = try started()
-        func take() -> SnapshotFile {
+        func takeSnapshot() -> SnapshotFile {
             _ = client.add(3, to: server.uid)
             let file = Samples.snapshot(of: server.uid, server.applied)
             fleet[1].kernel.snapshotWritten(file, for: server)
@@ -154,20 +154,20 @@ import Testing
             return file
         }
         func isThere(_ file: SnapshotFile) -> Bool { server.log.snapshots.snapshots.contains(file) }
-        let looked = take()
+        let looked = takeSnapshot()
         let name = try #require(try read(nil, at: 0, "abc", of: server, fleet, client)).name
         #expect(name == SnapshotName(index: looked.index, term: looked.term))
         #expect(server.storage.archiveReads.isEmpty, "who only looks which is the newest keeps nothing")
         let middle = try read(name, at: 3, "def", of: server, fleet, client)
         #expect(middle?.content == .file(bytes: ByteBuffer(string: "def"), length: 10))
-        let second = take()
+        let second = takeSnapshot()
         #expect(isThere(looked))
         #expect(try read(name, at: 6, "ghij", of: server, fleet, client) != nil)
         #expect(server.storage.archiveReads.isEmpty && !isThere(looked), "that was the last part")
         #expect(try read(name, at: 6, "", of: server, fleet, client)?.content == .gone)
         let other = SnapshotName(index: second.index, term: second.term)
         _ = try read(other, at: 3, "def", of: server, fleet, client)
-        _ = take()
+        _ = takeSnapshot()
         #expect(isThere(second))
         fleet.run(milliseconds: 31_000)
         #expect(!isThere(second), "it is given up when nobody reads it any more")

@@ -69,9 +69,9 @@ struct CatalogueValuesTests {
             var (answer, copy) = (CensusAnswer(ballot, to: node(1)), CensusPage(rows: [try row(number)]))
             copy.catalogue = cluster(8)
             copy.lastIndex = LogIndex(number)
-            answer.take([CensusPage(rows: number == 1 ? hosted : []), copy])
+            answer.addPages([CensusPage(rows: number == 1 ? hosted : []), copy])
             var next: UInt32? = 0
-            while let page = next.flatMap({ answer[$0] }) { next = census.take(page, from: node(number), at: start) }
+            while let page = next.flatMap({ answer[$0] }) { next = census.receive(page, from: node(number), at: start) }
         }
         #expect(try census.progress == .found([row(2)] + hosted))
     }
@@ -81,7 +81,7 @@ struct CatalogueValuesTests {
         registrar.add(.init(question: .init(name: try ClusterName("c"), purpose: 7, deadline: start + .seconds(9))))
         let stamps = [1, 2].map { (number: UInt64) in
             registrar.aim(at: .init(catalogue: cluster(number), node: node(1), term: Term(1)), now: start)
-            return registrar.takeBatch(of: 10, deletionsEnd: 4).stamp
+            return registrar.beginBatch(of: 10, deletionsEnd: 4).stamp
         }
         let answered = stamps.map { registrar.receive([[]], for: $0).map(\.0.purpose) }
         #expect(answered == [[], [7]] && registrar.nextDeletion == 4)
@@ -94,8 +94,8 @@ struct CatalogueValuesTests {
                 change: .claim(try row(1)),
                 question: .init(name: try ClusterName("c"), purpose: 7, deadline: start + .seconds(9))))
         registrar.add(.init(change: .release(cluster(2))))
-        let expired = [0, 1].map { registrar.takeExpired(at: start + .seconds($0), patience: .seconds(1)).count }
-        let left = registrar.takeBatch(of: 10, deletionsEnd: 0).items.map(\.change)
+        let expired = [0, 1].map { registrar.removeExpired(at: start + .seconds($0), patience: .seconds(1)).count }
+        let left = registrar.beginBatch(of: 10, deletionsEnd: 0).items.map(\.change)
         #expect(expired == [0, 1] && left == [.release(cluster(2))])
     }
 }

@@ -64,7 +64,7 @@ import Testing
         }
         #expect(tombstones.advance(to: now, heard: .max, told: .max) == .zero)
         #expect(tombstones.count == 4)
-        #expect(tombstones.takeSettled().count == 10)
+        #expect(tombstones.drainSettled().count == 10)
     }
 
     /// The start of the cluster was given up here, and others formed it all the same.
@@ -72,14 +72,14 @@ import Testing
         var tombstones = Tombstones(Tombstones.Limits(all: 10, least: 0, time: .zero))
         var progress = DeletionProgress()
         tombstones.add(tombstone(1, of: cluster, .zero, .zero), .clean, at: now)
-        let before = progress.takeDue(from: tombstones, at: now)
+        let before = progress.markDueAsSent(from: tombstones, at: now)
         #expect(before.isEmpty)
         // The node is down from now on.
         tombstones.add(tombstone(2, of: cluster, 9, 3), .clean, at: now)
         let awaited = progress
         _ = tombstones.advance(to: now, heard: progress.heard, told: progress.next) { awaited.isAwaited(for: $0) }
         #expect(tombstones.end(of: cluster)?.index == 9)
-        let told = progress.takeDue(from: tombstones, at: now)
+        let told = progress.markDueAsSent(from: tombstones, at: now)
         #expect(told == [cluster])
     }
 }

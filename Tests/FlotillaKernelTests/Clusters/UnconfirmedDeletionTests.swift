@@ -21,7 +21,7 @@ import Testing
         let unanswered = tombstone(1).clusterID
         for _ in 1...60 {
             now = now + .seconds(1)
-            let told = progress.takeDue(from: tombstones, at: now)
+            let told = progress.markDueAsSent(from: tombstones, at: now)
             for cluster in told where cluster != unanswered { progress.acknowledge(cluster) }
             let awaited = progress
             _ = tombstones.advance(to: now, heard: progress.heard, told: progress.next) { awaited.isAwaited(for: $0) }
@@ -40,7 +40,7 @@ import Testing
         #expect(tombstones.endCount == 1)
         #expect(tombstones.contains(first))
         tombstones.reached(.clean, first)
-        let settled = tombstones.takeSettled()
+        let settled = tombstones.drainSettled()
         #expect(settled == [first])
         #expect(!tombstones.contains(first))
     }

@@ -14,11 +14,11 @@ import Testing
         pending.append(5, link: link, correlation: 50, bytes: 1)
         pending.append(8, link: other, correlation: 80, bytes: 1)
         #expect(pending.mayWait(from: 1, through: 5) && !pending.mayWait(from: 9, through: 20))
-        #expect(pending.take(4) == nil)
-        #expect(pending.take(5)?.correlation == 50)
-        #expect(pending.take(6) == nil)
-        #expect(pending.take(8, if: link) == nil)
-        #expect(pending.take(8, if: other)?.correlation == 80)
+        #expect(pending.remove(4) == nil)
+        #expect(pending.remove(5)?.correlation == 50)
+        #expect(pending.remove(6) == nil)
+        #expect(pending.remove(8, if: link) == nil)
+        #expect(pending.remove(8, if: other)?.correlation == 80)
         #expect(pending.isEmpty)
     }
 
@@ -27,11 +27,11 @@ import Testing
         for index in 10..<1_500 as Range<UInt64> {
             pending.append(LogIndex(index), link: link, correlation: index, bytes: 1)
         }
-        #expect(pending.takeAll(from: 1_400).map(\.correlation) == Array(1_400..<1_500))
-        #expect(pending.takeAll(from: 1_400).isEmpty)
+        #expect(pending.drain(from: 1_400).map(\.correlation) == Array(1_400..<1_500))
+        #expect(pending.drain(from: 1_400).isEmpty)
         pending.append(1_400, link: other, correlation: 1, bytes: 1)
-        #expect(pending.take(1_399)?.correlation == 1_399)
-        #expect(pending.take(1_400)?.link == other)
+        #expect(pending.remove(1_399)?.correlation == 1_399)
+        #expect(pending.remove(1_400)?.link == other)
     }
 
     @Test func `the ring can be used again after it has released its memory`() {
@@ -40,14 +40,14 @@ import Testing
             pending.append(LogIndex(index), link: link, correlation: index, bytes: 1)
         }
         pending.releaseSpareMemory()
-        #expect(pending.take(7)?.correlation == 7, "somebody waits")
-        #expect(pending.takeAll(from: .zero).count == 13)
+        #expect(pending.remove(7)?.correlation == 7, "somebody waits")
+        #expect(pending.drain(from: .zero).count == 13)
         pending.releaseSpareMemory()
-        #expect(pending.isEmpty && pending.take(20) == nil && pending.takeAll(through: 30).isEmpty)
+        #expect(pending.isEmpty && pending.remove(20) == nil && pending.drain(through: 30).isEmpty)
         pending.append(22, link: other, correlation: 22, bytes: 1)
         pending.append(31, link: other, correlation: 31, bytes: 1)
-        #expect(pending.take(22)?.correlation == 22)
-        #expect(pending.take(31)?.correlation == 31)
+        #expect(pending.remove(22)?.correlation == 22)
+        #expect(pending.remove(31)?.correlation == 31)
     }
 
     @Test func `the ring wraps around many times`() {
@@ -60,7 +60,7 @@ import Testing
                 next += 1
             }
             while taken + 20 < next {
-                #expect(pending.take(LogIndex(taken))?.correlation == taken)
+                #expect(pending.remove(LogIndex(taken))?.correlation == taken)
                 taken += 1
             }
         }

@@ -17,7 +17,7 @@ import Testing
         let later = Self.start.advanced(by: .seconds(60))
         #expect(timers.isLate(at: later, Self.now))
         timers.move(to: later, at: Self.now)
-        #expect(timers.takeDue(Self.now, later) == ["c", "b", "a"])
+        #expect(timers.removeDue(Self.now, later) == ["c", "b", "a"])
         #expect(timers.next == nil)
     }
 
@@ -28,7 +28,7 @@ import Testing
         while let next = timers.next {
             looks += 1
             let elapsed = next - Self.now
-            let fired = timers.takeDue(next, Self.start.advanced(by: elapsed / 2))
+            let fired = timers.removeDue(next, Self.start.advanced(by: elapsed / 2))
             #expect(fired.isEmpty == (elapsed < .seconds(7_200)))
         }
         #expect(looks < 50)
@@ -38,7 +38,7 @@ import Testing
         var timers = MachineTimers()
         timers.set("t", at: LeaderTime(nanosecondsSince1970: .max), while: Self.start, Self.now)
         let due = try #require(timers.next)
-        #expect(due > Self.now && timers.takeDue(due, Self.start).isEmpty)
+        #expect(due > Self.now && timers.removeDue(due, Self.start).isEmpty)
     }
 
     @Test func `a timer that is set again fires once, at its last time, whichever clock that is of`() {
@@ -49,7 +49,7 @@ import Testing
         timers.set("c", at: Self.now)
         timers.set("c", at: nil)
         #expect(timers.next == Self.now + .seconds(2))
-        #expect(timers.takeDue(Self.now + .seconds(9), Self.start.advanced(by: .seconds(9))) == ["a", "b"])
+        #expect(timers.removeDue(Self.now + .seconds(9), Self.start.advanced(by: .seconds(9))) == ["a", "b"])
         #expect(timers.next == nil)
     }
 
@@ -61,7 +61,7 @@ import Testing
             timers.set("\(number)", at: Self.start.advanced(by: .milliseconds(number)), while: Self.start, Self.now)
         }
         var fired: [String] = []
-        while let next = timers.next { fired += timers.takeDue(next, Self.start.advanced(by: next - Self.now)) }
+        while let next = timers.next { fired += timers.removeDue(next, Self.start.advanced(by: next - Self.now)) }
         #expect(fired == (1...count).map(String.init))
     }
 }

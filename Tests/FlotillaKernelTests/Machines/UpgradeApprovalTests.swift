@@ -192,9 +192,9 @@ import Testing
         for first in told.indices {
             var book = ApprovalBook(RecoveredNode(nodeID: .none), isManual: true, .versioned(FirstCode.self))
             #expect(book.all == [Approval(machine: Self.name, version: 0, isAssumed: true)])
-            for place in told.indices { _ = book.take([told[(first + place) % told.count]]) }
+            for place in told.indices { _ = book.merge([told[(first + place) % told.count]]) }
             #expect(book.all == [told[3]])
-            let isNews = book.take(told)
+            let isNews = book.merge(told)
             #expect(!isNews)
         }
     }

@@ -41,7 +41,7 @@ import Testing
         rig.fleet.settle()
     }
 
-    private func takeCheckpoint() throws -> LogIndex {
+    private func writeCheckpoint() throws -> LogIndex {
         let job = try #require(try job(after: "checkpoint"))
         guard case .snapshot(let order) = job.work, order.kind == .checkpoint else {
             throw FlotillaError(.internalError, "no checkpoint is taken: \(job)")
@@ -66,8 +66,8 @@ import Testing
     }
 
     @Test func `checkpoints don't compact the log, and keep a distance however often the machine asks`() throws {
-        #expect(try takeCheckpoint() == 4)
-        #expect(try takeCheckpoint() == 8)
+        #expect(try writeCheckpoint() == 4)
+        #expect(try writeCheckpoint() == 8)
         #expect(server.log.snapshots.checkpoints.map(\.index) == [4, 8])
         #expect(server.log.floor == nil && server.core.logTerms.baseIndex == .zero)
         // A checkpoint that was requested too early is taken later.
@@ -80,7 +80,7 @@ import Testing
     }
 
     @Test func `the newest checkpoint before the release cursor becomes the snapshot`() throws {
-        for index in [4, 8, 12] as [LogIndex] { #expect(try takeCheckpoint() == index) }
+        for index in [4, 8, 12] as [LogIndex] { #expect(try writeCheckpoint() == index) }
         #expect(try job(after: "release 9", atMost: 1) == nil, "not far enough")
         let job = try #require(try job(after: "release 11", atMost: 1))
         guard case .promote(let checkpoint) = job.work else {
@@ -100,7 +100,7 @@ import Testing
     }
 
     @Test func `a checkpoint at the same index becomes the snapshot instead of a new file`() throws {
-        #expect(try takeCheckpoint() == 4)
+        #expect(try writeCheckpoint() == 4)
         let client = rig.client(1)
         let asked = client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 1_000))
         let job = try #require(rig.fleet[1].jobs.first)

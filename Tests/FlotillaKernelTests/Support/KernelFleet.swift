@@ -217,7 +217,7 @@ final class KernelFleet {
         node.healing += output.healing
         node.audits += output.audits.map(\.description)
         node.warnings += output.warnings
-        let wasNoted = take(output.jobs, of: node)
+        let wasNoted = acceptJobs(output.jobs, of: node)
         node.calls += output.calls
         node.settledDeletions += output.settledDeletions
         if !output.records.isEmpty { write(output.records, on: node) }
@@ -229,7 +229,7 @@ final class KernelFleet {
     /// Runs the jobs that every node has now and then, and keeps the others for the test.
     ///
     /// - Returns: whether the end of a job was reported to the kernel.
-    private func take(_ jobs: [StorageJob], of node: Node) -> Bool {
+    private func acceptJobs(_ jobs: [StorageJob], of node: Node) -> Bool {
         var wasNoted = false
         for job in jobs {
             switch job.work {
@@ -338,7 +338,7 @@ final class KernelFleet {
             delivered = true
             var bytes = next.bytes
             switch wire.to {
-            case .client(let client): client.take(&bytes)
+            case .client(let client): client.receive(&bytes)
             case .node(let target, let link):
                 note(bytes, from: node)
                 if !olderNodes.isDisjoint(with: [node.name, target.name]) { removeFeatures(from: &bytes) }

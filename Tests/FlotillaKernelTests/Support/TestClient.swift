@@ -36,15 +36,15 @@ final class TestClient {
         fleet.settle()
     }
 
-    func take(_ bytes: inout ByteBuffer) {
+    func receive(_ bytes: inout ByteBuffer) {
         while let length: UInt32 = bytes.readInteger(endianness: .little),
             let frame = bytes.readSlice(length: Int(length))
         {
-            take(frame)
+            receiveFrame(frame)
         }
     }
 
-    private func take(_ frame: ByteBuffer) {
+    private func receiveFrame(_ frame: ByteBuffer) {
         longestFrame = max(longestFrame, frame.readableBytes)
         let body = frame.getSlice(at: frame.readerIndex + 12, length: frame.readableBytes - 12) ?? ByteBuffer()
         guard let type = frame.getInteger(at: frame.readerIndex, as: UInt8.self).flatMap(FrameType.init),

@@ -63,7 +63,7 @@ struct AuditTrail {
         return record
     }
 
-    mutating func takeExpired(at now: Instant) -> [AuditRecord] {
+    mutating func removeExpired(at now: Instant) -> [AuditRecord] {
         open.filter { $0.value.until <= now }.map { request, value in
             open[request] = nil
             var record = value.record

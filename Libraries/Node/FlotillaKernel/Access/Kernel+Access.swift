@@ -45,7 +45,7 @@ extension Kernel {
                 server.sessions.earlyKeepAlives[session] = nil
                 server.sessions.missed.insert(session)
             }
-            for (ticket, entry) in server.sessions.waiters.takeAll() {
+            for (ticket, entry) in server.sessions.waiters.drain() {
                 if let reason = refusalToWrite(to: server, over: ticket.link) {
                     respond(.error(FlotillaError(.forbidden, reason)), to: ticket)
                 } else {
@@ -171,7 +171,7 @@ extension Kernel {
 
     /// Logs how many requests were forbidden beyond those that are logged one by one.
     func reportForbiddenRequests() {
-        let count = forbidden.takeUnlogged(at: now)
+        let count = forbidden.resetUnloggedCount(at: now)
         if count > 0 { output.events.append(.moreRequestsForbidden(count)) }
     }
 }

@@ -23,7 +23,7 @@ package struct LogRateLimiter {
     }
 
     /// How many were not logged until now. Nothing more is logged before this was called.
-    package mutating func takeUnlogged(at now: Instant) -> Int {
+    package mutating func resetUnloggedCount(at now: Instant) -> Int {
         guard inSecond > Self.linesPerSecond, second + .seconds(1) <= now else { return 0 }
         defer { inSecond = 0 }
         return inSecond - Self.linesPerSecond

@@ -67,7 +67,7 @@ extension Kernel {
     /// - Returns: whether a step has run.
     func runWaitingWork(of flow: Int) -> Bool {
         let answers = answerBudget
-        let lane = waitingWork.takeLane(
+        let lane = waitingWork.dequeueLane(
             of: flow, where: { answers.meets($0, of: flow) }, stall: { answers.chargeOutput(on: $0, to: flow) })
         guard let lane, let item = lane.items.first else { return false }
         let began = stopwatch()
@@ -87,7 +87,7 @@ extension Kernel {
 
     /// Refuses the work of a server that leaves the tables.
     func refuseWaitingWork(of server: HostedServer, _ error: FlotillaError) {
-        for item in waitingWork.takeAll(of: server.flow) {
+        for item in waitingWork.drain(of: server.flow) {
             answerBudget.releaseRequest(of: item.bytes, flow: server.flow)
             item.refuse(error)
         }

@@ -83,10 +83,10 @@ struct WaitingWork {
         putBack(lane)
     }
 
-    /// Takes out the lane whose turn it is. It must be put back.
+    /// Removes and returns the lane whose turn it is. It must be put back.
     ///
     /// - Parameter stall: called for each connection that has no room.
-    mutating func takeLane(of flow: Int, where isMet: (Need) -> Bool, stall: (Link) -> Void) -> Lane? {
+    mutating func dequeueLane(of flow: Int, where isMet: (Need) -> Bool, stall: (Link) -> Void) -> Lane? {
         for need in Self.needs where hasWork(flow, need) && isMet(need) {
             while let lane = ready[place(flow, need)].popFirst() {
                 guard lane.isStalled, let link = lane.link else { return lane }
@@ -104,8 +104,8 @@ struct WaitingWork {
         ready[place].append(lane)
     }
 
-    /// Takes out all work of a flow.
-    mutating func takeAll(of flow: Int) -> [Item] {
+    /// Removes and returns all work of a flow.
+    mutating func drain(of flow: Int) -> [Item] {
         var taken = stalled.filter { $0.key.flow == flow }
         stalled.removeAll { $0.key.flow == flow }
         for need in Self.needs where hasWork(flow, need) { taken += exchange(&ready[place(flow, need)], with: []) }

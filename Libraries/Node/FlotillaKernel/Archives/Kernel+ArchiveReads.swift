@@ -28,9 +28,11 @@ extension Kernel {
             let waiting = ticket(request.timeoutMilliseconds)
             whenFleetIsKnown(waiting) { $0.restore(request, waiting) }
         case .restorePart(let uid, let name, let position, let content):
-            withServer(uid, link, correlation) { take(content, at: position, of: name, for: $0, ticket(60_000)) }
+            withServer(uid, link, correlation) {
+                receiveRestoredChunk(content, at: position, of: name, for: $0, ticket(60_000))
+            }
         case .restoreEntries(let uid, let entries, let timeout):
-            withServer(uid, link, correlation) { take(entries, for: $0, ticket(timeout)) }
+            withServer(uid, link, correlation) { appendRestoredEntries(entries, for: $0, ticket(timeout)) }
         }
     }
 
@@ -54,7 +56,7 @@ extension Kernel {
         let number = recentSnapshots.number
         recentSnapshots.add(
             SnapshotAnnouncements.Snapshot(cluster: server.creation.clusterName, server: server.uid, name: name))
-        respond(.archive(.announced(recentSnapshots.since(number))), to: recentSnapshots.waiters.takeAll())
+        respond(.archive(.announced(recentSnapshots.since(number))), to: recentSnapshots.waiters.drain())
     }
 
     // MARK: Snapshots
@@ -109,7 +111,7 @@ extension Kernel {
 
     /// Releases the snapshots that clients have stopped reading, and responds to clients that have waited long enough.
     func checkArchiveReads() {
-        let expired = recentSnapshots.waiters.takeExpired(at: now)
+        let expired = recentSnapshots.waiters.removeExpired(at: now)
         respond(.archive(.announced(recentSnapshots.since(recentSnapshots.number))), to: expired)
         for server in trackedServers where !server.isDeleted {
             if !server.logWaiters.isEmpty { answerLogWaiters(of: server) }
@@ -209,9 +211,9 @@ extension Kernel {
     /// Responds to clients whose entries are committed by now, or that have waited long enough.
     func answerLogWaiters(of server: HostedServer) {
         let last = committedHere(server)
-        for (ticket, index) in server.logWaiters.take(where: { $0.awaited <= last }) {
+        for (ticket, index) in server.logWaiters.remove(where: { $0.awaited <= last }) {
             serveLog(from: index, of: server, ticket)
         }
-        for (ticket, _) in server.logWaiters.takeExpired(at: now) { answer(ByteBuffer(), from: server, to: ticket) }
+        for (ticket, _) in server.logWaiters.removeExpired(at: now) { answer(ByteBuffer(), from: server, to: ticket) }
     }
 }

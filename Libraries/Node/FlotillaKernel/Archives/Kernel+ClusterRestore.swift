@@ -62,7 +62,7 @@ extension Kernel {
     // MARK: The snapshot
 
     /// The response names the position of the next chunk, or none when the snapshot is installed.
-    func take(
+    func receiveRestoredChunk(
         _ content: SnapshotPart.Content, at position: SnapshotPosition, of name: SnapshotName, for server: HostedServer,
         _ ticket: RequestTicket
     ) {
@@ -117,7 +117,7 @@ extension Kernel {
     // MARK: Entries
 
     /// The client gets its response when the entries are applied.
-    func take(_ entries: ByteBuffer, for server: HostedServer, _ ticket: RequestTicket) {
+    func appendRestoredEntries(_ entries: ByteBuffer, for server: HostedServer, _ ticket: RequestTicket) {
         if let refusal = refusal(of: server) { return respond(.error(refusal), to: ticket) }
         // The entries may give the server its vote, and the log of a leader can't be replaced by a snapshot.
         guard server.log.incoming == nil, !server.log.work.isInstalling else {

@@ -13,8 +13,8 @@ extension Kernel {
     func freeDiskSpaceForLog() {
         guard isLogBlockedByDiskSpace else { return }
         // After a crash, recovery notices the missing files and quarantines these servers.
-        for server in deletions.takeUnrecorded() {
-            _ = discarded.takeOrder(for: server)
+        for server in deletions.claimUnrecorded() {
+            _ = discarded.removeOrder(for: server)
             start(.removeServer(keeping: nil), of: server, .chore)
         }
         // Recovery starts from the newest snapshot, with or without its record.

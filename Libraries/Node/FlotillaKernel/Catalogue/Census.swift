@@ -32,7 +32,7 @@ struct Census {
     }
 
     /// - Returns: the page to ask the node for next, if any.
-    mutating func take(_ page: CensusPage, from node: NodeID, at now: Instant) -> UInt32? {
+    mutating func receive(_ page: CensusPage, from node: NodeID, at now: Instant) -> UInt32? {
         guard nextPages[node] == page.number else { return nil }
         nextPages[node] = page.isLast ? nil : page.number &+ 1
         lastProgress = now
@@ -74,7 +74,7 @@ struct CensusAnswer {
     var isTaken: Bool { !pages.isEmpty }
 
     /// - Parameter parts: each is split into as many pages as it needs.
-    mutating func take(_ parts: [CensusPage]) {
+    mutating func addPages(_ parts: [CensusPage]) {
         for part in parts {
             for rows in part.rows.isEmpty ? [[]] : part.rows.pages(of: Limits.clustersPerPage) {
                 var page = part

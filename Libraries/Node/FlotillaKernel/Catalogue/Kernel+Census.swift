@@ -65,7 +65,7 @@ extension Kernel {
 
     func receive(_ page: CensusPage, of ballot: Ballot, from node: NodeID) {
         guard census?.ballot == ballot else { return }
-        if let next = census?.take(page, from: node, at: now) {
+        if let next = census?.receive(page, from: node, at: now) {
             send(.censusQuery(ballot, electorate: rosterBook.summary.electorateHash, page: next), to: node)
         } else if let census {
             advance(census)

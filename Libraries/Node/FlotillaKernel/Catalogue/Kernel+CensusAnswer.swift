@@ -8,7 +8,7 @@ import NIOCore
 /// A node's part in a census. It promises the ballot, and from then on it believes no earlier catalogue. So each name that it
 /// was granted belongs to a server that it reports.
 extension Kernel {
-    func takePart(in ballot: Ballot, of electorate: UInt64, page: UInt32, for coordinator: NodeID) {
+    func participate(in ballot: Ballot, of electorate: UInt64, page: UInt32, for coordinator: NodeID) {
         guard ballot >= rosterBook.summary.latest, electorate == rosterBook.summary.electorateHash,
             FormatRules(ownRow.level).allowsCensus
         else { return }
@@ -25,7 +25,7 @@ extension Kernel {
         let copies = servers.catalogues.filter { !$0.isApplyStalled && $0.nextReplacementRequest == nil }
         guard copies.allSatisfy({ $0.hasMachine && $0.applied >= $0.core.commitIndex }) else { return }
         let parts = [CensusPage(rows: hostedRegistrations)] + copies.map(copy(of:))
-        censusAnswer?.take(parts)
+        censusAnswer?.addPages(parts)
         sendCensusPage(0, of: answer.ballot)
     }
 

@@ -45,7 +45,7 @@ extension Kernel {
     func checkRegistrar() {
         guard founding.usesCatalogue else { return registrar.expectLeader(at: now) }
         aimRegistrar()
-        for question in registrar.takeExpired(at: now, patience: cataloguePatience) { answer(question, nil) }
+        for question in registrar.removeExpired(at: now, patience: cataloguePatience) { answer(question, nil) }
     }
 
     private func aimRegistrar() {
@@ -69,7 +69,7 @@ extension Kernel {
             next = found.map { $0.number + 1 } ?? deletions.nextNumber
             if let change = (found?.cluster).flatMap(change(forDeleted:)) { changes.append(change) }
         }
-        let (stamp, items) = registrar.takeBatch(of: catalogueBatchSize - changes.count, deletionsEnd: next)
+        let (stamp, items) = registrar.beginBatch(of: catalogueBatchSize - changes.count, deletionsEnd: next)
         // A registration must not follow the deletion of its server.
         changes += items.compactMap(\.change).filter { $0.registration.map { hasAnything(of: $0.cluster) } ?? true }
         let batch = CatalogueBatch(node: identity.id, stamp: stamp, changes: changes)

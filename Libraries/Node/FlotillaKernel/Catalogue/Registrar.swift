@@ -64,7 +64,7 @@ struct Registrar<Purpose> {
         isPaused = false
         if target != nil { lastLed = now }
         guard next != target else { return }
-        takeBack()
+        requeueBatch()
         target = next
         guard let next, next.catalogue != catalogue else { return }
         catalogue = next.catalogue
@@ -91,7 +91,7 @@ struct Registrar<Purpose> {
     /// Takes the next items.
     ///
     /// - Parameter deletionsEnd: the caller adds the deletions before this number to the batch.
-    mutating func takeBatch(of count: Int, deletionsEnd: UInt64) -> (stamp: CatalogueBatch.Stamp, items: [Item]) {
+    mutating func beginBatch(of count: Int, deletionsEnd: UInt64) -> (stamp: CatalogueBatch.Stamp, items: [Item]) {
         let items = Array(queue.prefix(count))
         queue.removeFirst(items.count)
         let asked = items.indices.filter { items[$0].question != nil }
@@ -103,7 +103,7 @@ struct Registrar<Purpose> {
     mutating func receive(_ rows: [[ClusterID]]?, for stamp: CatalogueBatch.Stamp) -> [(Question, [ClusterID])] {
         guard let sent = flight, sent.stamp == stamp else { return [] }
         guard let rows, rows.count == sent.asked.count else {
-            takeBack()
+            requeueBatch()
             isPaused = true
             return []
         }
@@ -113,7 +113,7 @@ struct Registrar<Purpose> {
     }
 
     /// Takes the questions whose time is over; all of them if no leader has been known for `patience`.
-    mutating func takeExpired(at now: Instant, patience: Duration) -> [Question] {
+    mutating func removeExpired(at now: Instant, patience: Duration) -> [Question] {
         let isHopeless = timeWithoutLeader(at: now) >= patience
         func isOver(_ item: Item) -> Bool { item.question.map { isHopeless || $0.deadline <= now } ?? false }
         let sent = flight?.items ?? []
@@ -124,7 +124,7 @@ struct Registrar<Purpose> {
         return expired
     }
 
-    private mutating func takeBack() {
+    private mutating func requeueBatch() {
         queue.prepend(contentsOf: flight.take()?.items.filter { $0.change != nil || $0.question != nil } ?? [])
     }
 }

@@ -110,19 +110,19 @@ extension Kernel {
     func checkWaitingRequests() {
         for server in trackedServers where !server.isDeleted {
             let untransferred = FlotillaError(.timeout, "the leadership transfer has not finished in time")
-            respond(.error(untransferred), to: server.transferWaiters.takeExpired(at: now))
+            respond(.error(untransferred), to: server.transferWaiters.removeExpired(at: now))
             let unsaved = FlotillaError(.timeout, "the snapshot has not become durable in time")
-            respond(.error(unsaved), to: server.snapshotWaiters.takeExpired(at: now))
+            respond(.error(unsaved), to: server.snapshotWaiters.removeExpired(at: now))
             checkChangeWaiters(of: server)
             if !server.waitingChanges.isEmpty { retryWaitingChanges(of: server) }
-            for (ticket, entry) in server.applyWaiters.takeExpired(at: now) {
+            for (ticket, entry) in server.applyWaiters.removeExpired(at: now) {
                 let reason = "\(server.creation.id) has not applied entry \(entry.index) in time"
                 respond(.error(FlotillaError(.timeout, reason)), to: ticket)
             }
             guard !server.locateWaiters.isEmpty else { continue }
-            _ = server.locateWaiters.take { links[$0.ticket.link] == nil }
+            _ = server.locateWaiters.remove { links[$0.ticket.link] == nil }
             let error = FlotillaError(.noLeader, "no leader of \(server.creation.clusterName) is known")
-            respond(.error(error), to: server.locateWaiters.takeExpired(at: now))
+            respond(.error(error), to: server.locateWaiters.removeExpired(at: now))
         }
     }
 }

@@ -24,7 +24,7 @@ extension Kernel {
 
     /// Answers the requests whose entry is applied.
     func answerApplyWaiters(of server: HostedServer) {
-        for (ticket, entry) in server.applyWaiters.takeFirst(while: { $0.index <= server.applied }) {
+        for (ticket, entry) in server.applyWaiters.removePrefix(while: { $0.index <= server.applied }) {
             answerApplied(entry, by: server, ticket)
         }
     }

@@ -51,11 +51,11 @@ extension Kernel {
     func answerSessions(of server: HostedServer) {
         guard !server.sessions.waiters.isEmpty else { return }
         // Another leader's entry may be there. The client can ask again without harm.
-        let replaced = server.sessions.waiters.take {
+        let replaced = server.sessions.waiters.remove {
             server.core.logTerms.term(at: $0.awaited.index) != $0.awaited.term
         }
         respond(.error(notLeader(server)), to: replaced)
-        for (ticket, entry) in server.sessions.waiters.take(where: { $0.awaited.index <= server.applied }) {
+        for (ticket, entry) in server.sessions.waiters.remove(where: { $0.awaited.index <= server.applied }) {
             let id = entry.index.rawValue
             guard server.machine.sessions.contains(id) else {
                 respond(.error(notLeader(server)), to: ticket)
@@ -191,7 +191,7 @@ extension Kernel {
 
     /// Ends the sessions whose clients were silent for longer than the lease.
     func checkSessions(of server: HostedServer) {
-        let expired = server.sessions.waiters.takeExpired(at: now)
+        let expired = server.sessions.waiters.removeExpired(at: now)
         respond(.error(FlotillaError(.timeout, "the session was not opened in time")), to: expired)
         let leads = server.core.role == .leader
         guard leads || !server.sessions.links.isEmpty else { return }

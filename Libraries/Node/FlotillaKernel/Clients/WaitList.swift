@@ -34,20 +34,20 @@ struct WaitList<Awaited> {
     }
 
     /// Takes requests in the order in which they were added.
-    mutating func take(where condition: (Waiter) -> Bool) -> [Waiter] {
+    mutating func remove(where condition: (Waiter) -> Bool) -> [Waiter] {
         let taken = waiters.filter(condition)
         if !taken.isEmpty { waiters.removeAll(where: condition) }
         return taken
     }
 
     /// Takes the first requests, and does not look at the rest.
-    mutating func takeFirst(while condition: (Awaited) -> Bool) -> [Waiter] {
+    mutating func removePrefix(while condition: (Awaited) -> Bool) -> [Waiter] {
         let taken = Array(waiters.prefix { condition($0.awaited) })
         waiters.removeFirst(taken.count)
         return taken
     }
 
-    mutating func takeExpired(at now: Instant) -> [Waiter] { take { $0.ticket.deadline <= now } }
+    mutating func removeExpired(at now: Instant) -> [Waiter] { remove { $0.ticket.deadline <= now } }
 
-    mutating func takeAll() -> [Waiter] { take { _ in true } }
+    mutating func drain() -> [Waiter] { remove { _ in true } }
 }

@@ -24,7 +24,7 @@ struct DeletionProgress {
     mutating func acknowledge(_ cluster: ClusterID) { open[cluster] = nil }
 
     /// The clusters whose ends the node is to be told of now. They count as told.
-    mutating func takeDue(from tombstones: Tombstones, at now: Instant) -> [ClusterID] {
+    mutating func markDueAsSent(from tombstones: Tombstones, at now: Instant) -> [ClusterID] {
         var due = open.filter { $0.value.again <= now }.sorted { $0.value.number < $1.value.number }.map(\.key)
         while open.count < Self.openMax, let (number, cluster) = tombstones.cluster(from: next) {
             next = number + 1

@@ -15,12 +15,12 @@ struct DiscardedData {
     init(now: Instant) { nextTidying = now + Self.interval }
 
     mutating func retain(_ order: DiscardOrder, of server: ServerUID) { orders[server] = order }
-    mutating func takeOrder(for server: ServerUID) -> DiscardOrder? { orders.removeValue(forKey: server) }
+    mutating func removeOrder(for server: ServerUID) -> DiscardOrder? { orders.removeValue(forKey: server) }
     mutating func removalFailed(of server: ServerUID) { failedRemovals.append(server) }
     mutating func tidy(by time: Instant) { nextTidying = min(nextTidying, time) }
 
     /// The servers whose removal is to be tried again; `nil` if it is not time to tidy.
-    mutating func takeDue(at now: Instant) -> [ServerUID]? {
+    mutating func beginTidyingIfDue(at now: Instant) -> [ServerUID]? {
         guard nextTidying <= now else { return nil }
         defer { (nextTidying, failedRemovals) = (now + Self.interval, []) }
         return failedRemovals

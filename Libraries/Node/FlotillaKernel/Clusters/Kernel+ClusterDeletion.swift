@@ -61,7 +61,7 @@ extension Kernel {
         let error = FlotillaError(
             .outcomeUnknown, "a new leader has overwritten the entry that was to delete the cluster",
             leader: server.name(of: server.core.leader))
-        respond(.error(error), to: server.endWaiters.takeAll())
+        respond(.error(error), to: server.endWaiters.drain())
     }
 
     // MARK: The end
@@ -127,9 +127,9 @@ extension Kernel {
 
     /// Deletes a server together with its cluster, and tells the nodes of the other members.
     private func deleteWithCluster(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) {
-        respond(.done, to: server.endWaiters.takeAll())
+        respond(.done, to: server.endWaiters.drain())
         let error = FlotillaError(.deleted, "not applied: the cluster was deleted")
-        reject(server.pending.takeAll(from: end.index), by: server, error)
+        reject(server.pending.drain(from: end.index), by: server, error)
         // Not `sharingPeers`: it lacks nodes that are excluded for a while, and some of them may host their member
         // again by now.
         let others = server.members.compactMap(\.peer)
@@ -159,11 +159,11 @@ extension Kernel {
     /// members.
     func checkDeletions() {
         for server in endingServers {
-            _ = server.endWaiters.take { links[$0.ticket.link] == nil }
+            _ = server.endWaiters.remove { links[$0.ticket.link] == nil }
             let error = FlotillaError(
                 .timeout,
                 "the deletion of cluster \(server.creation.clusterName) is not committed yet, and may still be")
-            respond(server.ending == nil ? .error(error) : .done, to: server.endWaiters.takeExpired(at: now))
+            respond(server.ending == nil ? .error(error) : .done, to: server.endWaiters.removeExpired(at: now))
             if server.ending != nil { markDirty(server) }
         }
         endingServers.removeAll { $0.endWaiters.isEmpty && $0.ending == nil }

@@ -50,7 +50,7 @@ extension Kernel {
 
     func sendDeletions(to peer: Peer) {
         guard deletions.endCount > 0, peer.features.confirmsDeletions else { return }
-        sendClusterEnds(of: peer.deletions.takeDue(from: deletions, at: now), to: peer)
+        sendClusterEnds(of: peer.deletions.markDueAsSent(from: deletions, at: now), to: peer)
     }
 
     /// Tells another node which of some clusters were deleted as a whole.
@@ -164,7 +164,7 @@ extension Kernel {
             progress.contains { $0.isAwaited(for: cluster) }
         }
         if let dropped { noteDroppedEnd(dropped) }
-        output.settledDeletions += deletions.takeSettled()
+        output.settledDeletions += deletions.drainSettled()
         warnOfManyDeletions(heard: heard)
     }
 
@@ -183,7 +183,7 @@ extension Kernel {
     }
 
     private func warnOfManyDeletions(heard: UInt64) {
-        guard deletions.takeWarning() else { return }
+        guard deletions.claimWarning() else { return }
         let nodes = peers.filter {
             $0.id?.isStandIn == false && $0.deletions.heard == heard && !($0.isUp && $0.features.confirmsDeletions)
         }

@@ -38,7 +38,7 @@ extension Kernel {
     /// Starts a job that removes data which was kept for long enough, or whose room is needed. Removals that have failed
     /// are tried again.
     func tidyDiscards() {
-        guard let failed = discarded.takeDue(at: now) else { return }
+        guard let failed = discarded.beginTidyingIfDue(at: now) else { return }
         for server in failed { start(.removeServer(keeping: nil), of: server, .removal) }
         start(.tidyDiscards(now: timeOfFleet().lowerBound, days: configuration.discardedDays), of: .none, .chore)
     }

@@ -131,7 +131,7 @@ extension Kernel {
             if old.divergence != nil { replacedClusters.insert(request.cluster) }
             let needsItsDiskSpace = lacksDiskSpace(old)
             delete(old)
-            if needsItsDiskSpace { _ = discarded.takeOrder(for: old.uid) }
+            if needsItsDiskSpace { _ = discarded.removeOrder(for: old.uid) }
         }
         updateOwnRow { $0.isUsed = true }
         deleteLostServers(of: request.cluster)

@@ -137,7 +137,7 @@ struct Tombstones {
     }
 
     /// The servers whose deletions are not durable yet. Each server is returned once.
-    mutating func takeUnrecorded() -> [ServerUID] {
+    mutating func claimUnrecorded() -> [ServerUID] {
         let servers = records.filter { $0.value.stage == .written }.keys.sorted()
         for server in servers { reached(.freeing, server) }
         return servers
@@ -149,10 +149,10 @@ struct Tombstones {
         single[cluster, default: []].append(older.server)
     }
 
-    /// Takes out the record of a member that was left behind, if the new one names another survivor.
+    /// Removes the record of a member that was left behind, if the new one names another survivor.
     ///
     /// - Returns: whether there was one.
-    mutating func takeLeftBehind(toReplaceBy new: Tombstone) -> Bool {
+    mutating func removeLeftBehind(toReplaceBy new: Tombstone) -> Bool {
         guard let old = records[new.uid]?.tombstone, old.isLeftBehind, old != new else { return false }
         leftBehind[old.clusterID]?.removeAll { $0 == old }
         records[new.uid] = nil
@@ -229,7 +229,7 @@ struct Tombstones {
     }
 
     /// Whether to warn that half of the limit is used. The next warning comes only after less than a quarter was.
-    mutating func takeWarning() -> Bool {
+    mutating func claimWarning() -> Bool {
         let isDue = endCount > limits.all / 2 && !hasWarned
         hasWarned = isDue || hasWarned && endCount >= limits.all / 4
         return isDue
@@ -253,7 +253,7 @@ struct Tombstones {
     }
 
     /// Takes the servers whose records the write-ahead log may drop.
-    mutating func takeSettled() -> [ServerUID] {
+    mutating func drainSettled() -> [ServerUID] {
         defer { settled.removeAll() }
         return settled
     }

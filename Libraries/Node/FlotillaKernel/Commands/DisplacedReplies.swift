@@ -23,15 +23,15 @@ struct DisplacedReplies {
         waiters = (waiters + displaced).sorted { $0.index < $1.index }
     }
 
-    /// Takes out the clients whose index is committed.
-    mutating func take(through commit: LogIndex) -> [Waiter] {
+    /// Removes and returns the clients whose index is committed.
+    mutating func remove(through commit: LogIndex) -> [Waiter] {
         guard let first = waiters.first, first.index <= commit else { return [] }
         let count = waiters.prefix { $0.index <= commit }.count
         defer { waiters.removeFirst(count) }
         return Array(waiters.prefix(count))
     }
 
-    mutating func takeAll() -> [Waiter] {
+    mutating func drain() -> [Waiter] {
         defer { waiters.removeAll() }
         return waiters
     }

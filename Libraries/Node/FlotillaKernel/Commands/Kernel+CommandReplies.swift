@@ -14,11 +14,11 @@ extension Kernel {
         var repeated = replies.repeated[...]
         var withheld = replies.withheld[...]
         while offset < count {
-            guard let waiter = server.pending.take(first + offset) else {
+            guard let waiter = server.pending.remove(first + offset) else {
                 offset += 1
                 continue
             }
-            if let index = withheld.take(offset) {
+            if let index = withheld.remove(offset) {
                 waitForReply(to: index, waiter, isOfSession: isOfSession(first + offset, server), of: server)
                 offset += 1
                 continue
@@ -38,7 +38,7 @@ extension Kernel {
                 refused.removeFirst()
                 while refusal.refusal != .unreadable, let next = refused.first, next.position == offset,
                     next.refusal == refusal.refusal,
-                    let waiter = server.pending.take(first + offset, if: waiter.link)
+                    let waiter = server.pending.remove(first + offset, if: waiter.link)
                 {
                     link.openCommands -= 1
                     link.openCommandBytes -= waiter.bytes
@@ -59,7 +59,7 @@ extension Kernel {
                 var written = 0
                 var correlation = waiter.correlation
                 while true {
-                    let index = repeated.take(offset) ?? first + offset
+                    let index = repeated.remove(offset) ?? first + offset
                     writeResult(replies, at: offset, index: index, correlation: correlation, into: &buffer)
                     offset += 1
                     written += 1
@@ -67,7 +67,7 @@ extension Kernel {
                     guard offset < count,
                         buffer.writerIndex - start + replies.length(at: offset) < Limits.appendBytes,
                         refused.first.map({ $0.position != offset }) ?? true, !withheld.begins(at: offset),
-                        let next = server.pending.take(first + offset, if: waiter.link)
+                        let next = server.pending.remove(first + offset, if: waiter.link)
                     else { return written }
                     correlation = next.correlation
                     link.openCommands -= 1
@@ -143,7 +143,7 @@ extension ArraySlice<(position: Int, index: LogIndex)> {
     fileprivate func begins(at position: Int) -> Bool { first.map { $0.position == position } ?? false }
 
     /// The index that is noted for a position; `nil` if there is none. Positions must not fall from call to call.
-    fileprivate mutating func take(_ position: Int) -> LogIndex? {
+    fileprivate mutating func remove(_ position: Int) -> LogIndex? {
         guard !isEmpty else { return nil }
         while let next = first, next.position < position { removeFirst() }
         return first.flatMap { $0.position == position ? $0.index : nil }

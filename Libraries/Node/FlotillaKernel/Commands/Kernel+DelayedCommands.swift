@@ -29,10 +29,10 @@ extension Kernel {
 
     /// Whether a delayed frame needs only time. All are rejected if the server takes no commands any more.
     func isDelayedFrameReady(of server: HostedServer) -> Bool {
-        takesDelayedCommands(server) && !isAheadOfDisk(server)
+        admitDelayedCommands(server) && !isAheadOfDisk(server)
     }
 
-    private func takesDelayedCommands(_ server: HostedServer) -> Bool {
+    private func admitDelayedCommands(_ server: HostedServer) -> Bool {
         guard !server.delayed.isEmpty else { return false }
         guard let refusal = refusalOfCommands(by: server) else { return true }
         reject(entryMemory.drain(&server.delayed), by: server, refusal)
@@ -50,7 +50,7 @@ extension Kernel {
 
     /// Appends the commands that wait, of both priorities. The end of a session must not overtake them.
     func appendAllWaitingCommands(of server: HostedServer) {
-        if takesDelayedCommands(server) { append(.max, from: \.delayed, of: server) }
+        if admitDelayedCommands(server) { append(.max, from: \.delayed, of: server) }
         appendLowPriorityCommands(of: server, all: true)
     }
 }

@@ -36,7 +36,7 @@ extension Kernel {
 
     /// Answers the clients at whose index an entry is committed: that entry is final.
     func answerDisplaced(of server: HostedServer) {
-        for displaced in server.displaced.take(through: server.core.commitIndex) {
+        for displaced in server.displaced.remove(through: server.core.commitIndex) {
             // Where a snapshot covers the index, the term is not known any more.
             let term = server.core.logTerms.term(at: displaced.index)
             let error =
@@ -55,7 +55,7 @@ extension Kernel {
     /// Rejects all commands of a removed server, which won't learn their outcomes, and all queries that wait for entries.
     func rejectAllCommands(of server: HostedServer) {
         let waiters =
-            server.pending.takeAll(from: server.core.commitIndex.next) + server.displaced.takeAll().map(\.waiter)
+            server.pending.drain(from: server.core.commitIndex.next) + server.displaced.drain().map(\.waiter)
         let error = FlotillaError(.outcomeUnknown, "\(server.creation.id) was removed from its cluster")
         reject(waiters, by: server, error)
         refuseWaitingQueries(ofRemoved: server)

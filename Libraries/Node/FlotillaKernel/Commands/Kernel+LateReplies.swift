@@ -33,7 +33,7 @@ extension Kernel {
 
     /// Sends the reply to a command whose reply was withheld.
     func replyLate(to index: LogIndex, _ reply: ByteBuffer, of server: HostedServer) {
-        for waiter in server.lateReplies.take(index) {
+        for waiter in server.lateReplies.remove(index) {
             guard let link = links[waiter.link] else { continue }
             stopCounting(waiter)
             guard reply.readableBytes <= Limits.commandBytesMax else {
@@ -58,7 +58,7 @@ extension Kernel {
     /// Rejects commands whose clients have given up, so that they don't count as open on their connections.
     func rejectAbandonedReplies(of server: HostedServer) {
         guard !server.lateReplies.isEmpty else { return }
-        let abandoned = server.lateReplies.takeAbandoned(by: server.machine.sessions)
+        let abandoned = server.lateReplies.removeAbandoned(by: server.machine.sessions)
         guard !abandoned.isEmpty else { return }
         let reason = "the command's session expired or was closed before the state machine replied"
         reject(abandoned, by: server, FlotillaError(.outcomeUnknown, reason))
@@ -66,6 +66,6 @@ extension Kernel {
 
     /// Rejects all commands that wait for a late reply. None will come here any more: the clients ask the next leader.
     func rejectLateReplies(of server: HostedServer, _ error: FlotillaError) {
-        reject(server.lateReplies.takeAll(), by: server, error)
+        reject(server.lateReplies.drain(), by: server, error)
     }
 }

@@ -10,7 +10,7 @@ struct LateReplies {
     }
 
     private var waits: [LogIndex: Wait] = [:]
-    /// The sessions' count of ends and abandoned replies when `takeAbandoned` last looked.
+    /// The sessions' count of ends and abandoned replies when `removeAbandoned` last looked.
     private var changesSeen: UInt64 = 0
 
     var isEmpty: Bool { waits.isEmpty }
@@ -19,8 +19,10 @@ struct LateReplies {
         waits[index, default: Wait(isOfSession: isOfSession)].waiters.append(waiter)
     }
 
-    /// Takes out the clients that wait for the reply to one command.
-    mutating func take(_ index: LogIndex) -> [PendingReplies.Waiter] { waits.removeValue(forKey: index)?.waiters ?? [] }
+    /// Removes and returns the clients that wait for the reply to one command.
+    mutating func remove(_ index: LogIndex) -> [PendingReplies.Waiter] {
+        waits.removeValue(forKey: index)?.waiters ?? []
+    }
 
     /// Forgets the clients for which the closure is true.
     mutating func forget(_ isGone: (PendingReplies.Waiter) -> Bool) {
@@ -32,18 +34,18 @@ struct LateReplies {
         }
     }
 
-    /// Takes out all clients, in the order of the log.
-    mutating func takeAll() -> [PendingReplies.Waiter] {
+    /// Removes and returns all clients, in the order of the log.
+    mutating func drain() -> [PendingReplies.Waiter] {
         defer { waits = [:] }
         return waits.sorted { $0.key < $1.key }.flatMap(\.value.waiters)
     }
 
-    /// Takes out the clients that have given up, or whose sessions have ended.
-    mutating func takeAbandoned(by sessions: SessionTable) -> [PendingReplies.Waiter] {
+    /// Removes and returns the clients that have given up, or whose sessions have ended.
+    mutating func removeAbandoned(by sessions: SessionTable) -> [PendingReplies.Waiter] {
         let changes = sessions.ends &+ sessions.abandonedReplies
         guard changes != changesSeen else { return [] }
         changesSeen = changes
         let gone = waits.filter { $0.value.isOfSession && !sessions.isAwaited($0.key) }.keys.sorted()
-        return gone.flatMap { take($0) }
+        return gone.flatMap { remove($0) }
     }
 }

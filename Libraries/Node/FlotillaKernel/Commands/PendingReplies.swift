@@ -72,8 +72,8 @@ struct PendingReplies {
         count > 0 && low < first + count && high >= first
     }
 
-    /// Takes out the client of the entry at `index` and forgets all before it. Indexes must rise from call to call.
-    mutating func take(_ index: LogIndex) -> Waiter? {
+    /// Removes and returns the client of the entry at `index` and forgets all before it. Indexes must rise from call to call.
+    mutating func remove(_ index: LogIndex) -> Waiter? {
         guard count > 0, index >= first, index < first + count else { return nil }
         let slot = slots[position(index)]
         count -= (index - first) + 1
@@ -83,28 +83,28 @@ struct PendingReplies {
     }
 
     /// Does the same if the client is on the given connection; otherwise changes nothing.
-    mutating func take(_ index: LogIndex, if link: LinkID) -> Waiter? {
+    mutating func remove(_ index: LogIndex, if link: LinkID) -> Waiter? {
         guard count > 0, index >= first, index < first + count, slots[position(index)].link == link.rawValue else {
             return nil
         }
-        return take(index)
+        return remove(index)
     }
 
-    /// Takes out the clients of all entries through `index`.
-    mutating func takeAll(through index: LogIndex) -> [Waiter] {
+    /// Removes and returns the clients of all entries through `index`.
+    mutating func drain(through index: LogIndex) -> [Waiter] {
         var waiters: [Waiter] = []
         while count > 0, first <= index {
             let next = first
-            if let waiter = take(next) { waiters.append(waiter) }
+            if let waiter = remove(next) { waiters.append(waiter) }
         }
         return waiters
     }
 
-    /// Takes out the clients of all entries from `index` on.
-    mutating func takeAll(from index: LogIndex) -> [Waiter] { takePlaces(from: index).map(\.waiter) }
+    /// Removes and returns the clients of all entries from `index` on.
+    mutating func drain(from index: LogIndex) -> [Waiter] { drainWithIndexes(from: index).map(\.waiter) }
 
-    /// Takes out the clients of all entries from `index` on, with the entries' indexes.
-    mutating func takePlaces(from index: LogIndex) -> [(index: LogIndex, waiter: Waiter)] {
+    /// Removes and returns the clients of all entries from `index` on, with the entries' indexes.
+    mutating func drainWithIndexes(from index: LogIndex) -> [(index: LogIndex, waiter: Waiter)] {
         guard count > 0, index < first + count else { return [] }
         let start = max(index, first)
         var waiters: [(index: LogIndex, waiter: Waiter)] = []

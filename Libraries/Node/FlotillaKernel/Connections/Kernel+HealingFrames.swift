@@ -39,7 +39,7 @@ extension Kernel {
             readiness.record(duties, of: round, from: node)
             checkReadiness()
         case .censusQuery(let ballot, let electorate, let page):
-            takePart(in: ballot, of: electorate, page: page, for: node)
+            participate(in: ballot, of: electorate, page: page, for: node)
         case .censusPage(let ballot, let page): receive(page, of: ballot, from: node)
         case .catalogueRequest(let catalogue, let batch, let names):
             if batch.node == node { serve(batch, lookingUp: names, in: catalogue) }

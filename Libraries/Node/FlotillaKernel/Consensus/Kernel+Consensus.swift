@@ -14,7 +14,7 @@ extension Kernel {
 
     @inline(__always)
     private func step(_ server: HostedServer, _ step: (inout RaftServer, inout Actions) -> Void) {
-        var actions = takeScratch()
+        var actions = acquireScratch()
         step(&server.core, &actions)
         perform(&actions, for: server)
         updateRemovalStatus(of: server)
@@ -26,7 +26,7 @@ extension Kernel {
     @inline(__always)
     func acknowledge(by server: HostedServer, _ step: (inout RaftServer, inout Actions) -> Void) {
         let durableIndex = server.core.durableIndex
-        var actions = takeScratch()
+        var actions = acquireScratch()
         step(&server.core, &actions)
         // Entries that were applied before they were durable here may have had to wait for that, as a snapshot does. So
         // has the end of the cluster, applied or not.
@@ -160,7 +160,7 @@ extension Kernel {
     ) throws(WireError) {
         let received = try ReceivedEntries(entries, following: append, reusing: &receivedTerms)
         server.counters.entriesReceived += UInt64(append.count)
-        var actions = takeScratch()
+        var actions = acquireScratch()
         server.core.step(
             .appendEntries(
                 append, from: sender, terms: received.terms, configurations: received.configurations,

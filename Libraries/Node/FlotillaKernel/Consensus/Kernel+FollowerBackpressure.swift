@@ -50,7 +50,7 @@ extension Kernel {
     func requestHeldBackEntries(of server: HostedServer) {
         guard server.heldBack != nil, !needsBackpressure else { return }
         server.heldBack = nil
-        var actions = takeScratch()
+        var actions = acquireScratch()
         server.core.requestEntries(actions: &actions)
         perform(&actions, for: server)
     }

@@ -11,7 +11,7 @@ extension Kernel {
     func truncate(_ server: HostedServer, from index: LogIndex) {
         seal(server)
         server.counters.truncations += 1
-        displace(server.pending.takePlaces(from: index), of: server)
+        displace(server.pending.drainWithIndexes(from: index), of: server)
         entryMemory.update(server.table) { table in
             // After a restart, uncommitted entries may be in segments only.
             if index >= table.firstIndex { table.truncate(from: index) } else { table.reset(after: index.previous) }

@@ -25,8 +25,9 @@ extension Kernel {
     func checkFoundingWaiters() {
         guard !foundingWaiters.isEmpty else { return }
         if let obstacle = obstacleToFounding {
-            return respond(.error(FlotillaError(.clusterNotFormed, obstacle)), to: foundingWaiters.takeExpired(at: now))
+            return respond(
+                .error(FlotillaError(.clusterNotFormed, obstacle)), to: foundingWaiters.removeExpired(at: now))
         }
-        for (ticket, serve) in foundingWaiters.takeAll() where links[ticket.link] != nil { serve(self) }
+        for (ticket, serve) in foundingWaiters.drain() where links[ticket.link] != nil { serve(self) }
     }
 }

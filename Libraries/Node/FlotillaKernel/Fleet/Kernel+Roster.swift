@@ -131,7 +131,7 @@ extension Kernel {
     /// Ends a turn in which the roster has changed: tells the other nodes, and saves it.
     func publishRoster() {
         raiseGenerationIfDue()
-        guard let news = rosterBook.takeNews() else { return }
+        guard let news = rosterBook.drainNews() else { return }
         for peer in peers { send(news, to: peer) }
         noteEmptySuccessors()
         dropCandidates()
@@ -146,7 +146,7 @@ extension Kernel {
     /// Starts the jobs that save the roster and mark the data directory, where that is due.
     private func saveRoster() {
         markDirectoryIfDue()
-        if let roster = rosterBook.takeToSave() { start(.noteRoster(roster), of: .none, .roster) }
+        if let roster = rosterBook.beginSave() { start(.noteRoster(roster), of: .none, .roster) }
     }
 
     /// Called when a job has saved the roster, or could not.
@@ -166,7 +166,7 @@ extension Kernel {
                 node \(identity.name) has told the other nodes, but has no disk space to store the change: \
                 \(error.message)
                 """
-            respond(.error(FlotillaError(.outcomeUnknown, reason)), to: rosterBook.waiters.takeAll())
+            respond(.error(FlotillaError(.outcomeUnknown, reason)), to: rosterBook.waiters.drain())
         }
         answerRosterWaiters()
         saveRoster()
@@ -180,7 +180,7 @@ extension Kernel {
     }
 
     private func answerRosterWaiters() {
-        for (ticket, awaited) in rosterBook.takeSatisfied(level: ownRow.level) {
+        for (ticket, awaited) in rosterBook.removeSatisfied(level: ownRow.level) {
             respond(awaited.wantsRoster ? .fleet(.roster(roster)) : .done, to: ticket)
         }
     }

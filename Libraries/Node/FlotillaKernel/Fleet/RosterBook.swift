@@ -65,7 +65,7 @@ struct RosterBook {
     mutating func announce() { news = news ?? Roster() }
 
     /// Takes what the other nodes must be told.
-    mutating func takeNews() -> Roster? {
+    mutating func drainNews() -> Roster? {
         defer { news = nil }
         news?.approvedLevel = roster.approvedLevel
         return news
@@ -77,7 +77,7 @@ struct RosterBook {
     var isSaved: Bool { savedVersion == version }
 
     /// Takes what is to be written next; `nil` if all is on disk, or a write is under way.
-    mutating func takeToSave() -> Roster? {
+    mutating func beginSave() -> Roster? {
         guard savingVersion == nil, savedVersion < version, !isOutOfSpace else { return nil }
         savingVersion = version
         return roster
@@ -90,8 +90,8 @@ struct RosterBook {
     }
 
     /// Takes the requests that can be answered by a node with this level.
-    mutating func takeSatisfied(level: FormatLevel) -> [WaitList<Awaited>.Waiter] {
-        waiters.take { [savedVersion] in
+    mutating func removeSatisfied(level: FormatLevel) -> [WaitList<Awaited>.Waiter] {
+        waiters.remove { [savedVersion] in
             $0.awaited.version <= savedVersion && !FormatRules(level).needsUpgrade(to: $0.awaited.level)
         }
     }

@@ -26,7 +26,7 @@ extension Kernel {
             // The leader has just shown that it may make a change.
             _ = try? change(nil, by: server) { $0.intent = intent }
         } else if case .take(let step, let reason) = decision {
-            take(step, for: cluster, by: server, because: reason)
+            perform(step, for: cluster, by: server, because: reason)
         } else if !server.hasOpenMove, balance(server, cluster), isAtRest(cluster) {
             server.healingState?.settle(on: basis, at: now)
         }
@@ -106,7 +106,7 @@ extension Kernel {
 
     // MARK: Members
 
-    private func take(
+    private func perform(
         _ step: HealingPlanner.Step, for cluster: HealingPlanner.Cluster, by server: HostedServer,
         because reason: String
     ) {

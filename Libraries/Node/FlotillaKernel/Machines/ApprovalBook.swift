@@ -45,7 +45,7 @@ struct ApprovalBook {
     /// Takes in what another node, an operator or a server says.
     ///
     /// - Returns: whether anything has changed.
-    mutating func take(_ others: [Approval]) -> Bool {
+    mutating func merge(_ others: [Approval]) -> Bool {
         var isNews = false
         for other in others {
             guard let own = approvals[other.machine] else {
@@ -71,8 +71,8 @@ struct ApprovalBook {
     /// Whether everything is on disk.
     var isSaved: Bool { saved == all }
 
-    /// Takes out what is to be written next; `nil` if nothing is, or a write is under way.
-    mutating func takeToSave() -> [Approval]? {
+    /// Returns what is to be written next; `nil` if nothing is, or a write is under way.
+    mutating func beginSave() -> [Approval]? {
         // If the node was killed after a write that came too early, versions that servers show later would never be
         // approved.
         guard saving == nil, !isSaved, !awaitsRunningVersions || !waiters.isEmpty else { return nil }

@@ -30,7 +30,7 @@ extension Kernel {
                 perform(effect, of: server, outbox: &outbox)
             }
         }
-        for (session, events) in outbox.takeAll() { sendEvents(events, to: session, of: server) }
+        for (session, events) in outbox.sortedBySession() { sendEvents(events, to: session, of: server) }
     }
 
     /// Carries out an effect that only this member wants, whether it leads or not.
@@ -114,7 +114,7 @@ private struct Outbox {
         events[session, default: []].append(event)
     }
 
-    func takeAll() -> [(SessionID, [SessionEvents.Event])] {
+    func sortedBySession() -> [(SessionID, [SessionEvents.Event])] {
         events.sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
     }
 }

@@ -17,13 +17,13 @@ extension Kernel {
         output.events.append(.machineHalted(server.creation.id, failure.description))
         let refusal = refusalOfPending(by: server, failure)
         // It may have failed because of a later entry than the next.
-        reject(server.pending.takeAll(from: server.applied.next), by: server, refusal)
-        reject(server.displaced.takeAll().map(\.waiter), by: server, refusal)
-        respond(.error(halted(server, failure)), to: server.snapshotWaiters.takeAll())
+        reject(server.pending.drain(from: server.applied.next), by: server, refusal)
+        reject(server.displaced.drain().map(\.waiter), by: server, refusal)
+        respond(.error(halted(server, failure)), to: server.snapshotWaiters.drain())
         if server.log.work.isInstalling { answerUploader(of: server, .error(halted(server, failure))) }
-        respond(.error(halted(server, failure)), to: server.applyWaiters.takeAll())
+        respond(.error(halted(server, failure)), to: server.applyWaiters.drain())
         rejectLateReplies(of: server, refusal)
-        for ticket in server.reads.takeAllReady() { refuse(ticket, of: server, halted(server, failure)) }
+        for ticket in server.reads.drainReady() { refuse(ticket, of: server, halted(server, failure)) }
         checkFitnessToLead(of: server)
     }
 

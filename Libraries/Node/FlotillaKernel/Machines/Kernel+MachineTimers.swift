@@ -22,6 +22,6 @@ extension Kernel {
         // A timer would end leases that their holders can't renew.
         if refusesAllCommands(server) { return server.monitors.timers.hold(until: now + .milliseconds(500)) }
         let time = logTime(of: server)
-        for name in server.monitors.timers.takeDue(now, time) { queueMachineEvent(.timeout(name), of: server) }
+        for name in server.monitors.timers.removeDue(now, time) { queueMachineEvent(.timeout(name), of: server) }
     }
 }

@@ -21,7 +21,7 @@ extension Kernel {
     /// Handles an operator's approval of machine versions.
     func approve(_ versions: [Approval], _ ticket: RequestTicket) {
         let known = versions.map { Approval(machine: $0.machine, version: $0.version) }
-        if approvals.take(known) { approvalsChanged() }
+        if approvals.merge(known) { approvalsChanged() }
         guard !approvals.isSaved else { return respond(.done, to: ticket) }
         wait(ticket, for: (), in: &approvals.waiters)
         saveApprovals()
@@ -41,7 +41,7 @@ extension Kernel {
 
     /// Handles approvals that another node has sent.
     func receiveApprovals(_ approved: [Approval]) {
-        guard configuration.machineUpgrade == .manual, approvals.take(approved) else { return }
+        guard configuration.machineUpgrade == .manual, approvals.merge(approved) else { return }
         approvalsChanged()
     }
 
@@ -61,7 +61,7 @@ extension Kernel {
         approvals.awaitsRunningVersions = servers.contains { server in
             server.failure == nil && (!server.hasMachine || server.applied < server.restart.applied)
         }
-        if approvals.take(
+        if approvals.merge(
             servers.filter { !$0.isCatalogue }.map {
                 Approval(machine: $0.creation.machine, version: $0.machineVersion)
             })
@@ -74,7 +74,7 @@ extension Kernel {
 
     /// Saves the approvals, unless they are on disk.
     func saveApprovals() {
-        guard let next = approvals.takeToSave() else { return }
+        guard let next = approvals.beginSave() else { return }
         start(.noteApprovals(next), of: .none, .approvals)
     }
 
@@ -93,6 +93,6 @@ extension Kernel {
             answer = .error(
                 FlotillaError(.busy, "node \(identity.name) has no disk space to store the approval: \(error.message)"))
         }
-        respond(answer, to: approvals.waiters.takeAll())
+        respond(answer, to: approvals.waiters.drain())
     }
 }

@@ -42,11 +42,11 @@ struct MachineTimers {
     /// Has timers that are due checked again later.
     mutating func hold(until instant: Instant) { next = instant }
 
-    /// Takes out the timers that fire by now, in the order of log time.
-    mutating func takeDue(_ now: Instant, _ logTime: LeaderTime) -> [String] {
+    /// Removes and returns the timers that fire by now, in the order of log time.
+    mutating func removeDue(_ now: Instant, _ logTime: LeaderTime) -> [String] {
         let time = logTime.nanosecondsSince1970
-        var fired = logged.take(through: time)
-        for timer in steady.take(through: now.nanoseconds) {
+        var fired = logged.remove(through: time)
+        for timer in steady.remove(through: now.nanoseconds) {
             fired.append(TimerHeap.Timer(time: time - min(time, now.nanoseconds - timer.time), name: timer.name))
         }
         move(to: logTime, at: now)
@@ -88,7 +88,7 @@ private struct TimerHeap {
         dropStale()
     }
 
-    mutating func take(through end: UInt64) -> [Timer] {
+    mutating func remove(through end: UInt64) -> [Timer] {
         var taken: [Timer] = []
         while let timer = heap.min, timer.time <= end {
             taken.append(timer)

@@ -17,7 +17,7 @@ extension Kernel {
     /// Answers the requests whose outcome is known by now.
     func answerChangeWaiters(of server: HostedServer) {
         guard !server.changeWaiters.isEmpty else { return }
-        for (ticket, waiter) in server.changeWaiters.takeAll() {
+        for (ticket, waiter) in server.changeWaiters.drain() {
             if let response = outcome(of: waiter, until: ticket.deadline, in: server) {
                 respond(response, to: ticket)
             } else {
@@ -81,7 +81,7 @@ extension Kernel {
     /// Answers the requests whose deadline has passed.
     func checkChangeWaiters(of server: HostedServer) {
         if server.changeWaiters.contains(where: { $0.refusal != nil }) { answerChangeWaiters(of: server) }
-        for (ticket, waiter) in server.changeWaiters.takeExpired(at: now) {
+        for (ticket, waiter) in server.changeWaiters.removeExpired(at: now) {
             let index = waiter.change.index
             let state =
                 index <= server.core.commitIndex

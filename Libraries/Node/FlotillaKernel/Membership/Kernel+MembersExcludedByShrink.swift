@@ -89,7 +89,7 @@ extension Kernel {
     ///
     /// - Returns: whether there was one to replace.
     private func replaceLeftBehind(by record: Tombstone) -> Bool {
-        guard deletions.takeLeftBehind(toReplaceBy: record) else { return false }
+        guard deletions.removeLeftBehind(toReplaceBy: record) else { return false }
         // Otherwise the log would drop the new record.
         output.settledDeletions.append(record.uid)
         addTombstone(record)

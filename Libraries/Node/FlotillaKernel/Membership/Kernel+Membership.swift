@@ -170,7 +170,7 @@ extension Kernel {
         let member = Member(
             id: server.creation.id, uid: server.uid, nodeID: identity.id, address: known?.address ?? identity.address)
         let before = server.core.possibleConfigurations
-        var actions = takeScratch()
+        var actions = acquireScratch()
         let result = server.core.shrink(to: member, now: now, actions: &actions)
         perform(&actions, for: server)
         refreshMembers(of: server)
@@ -241,7 +241,7 @@ extension Kernel {
     func change(
         _ change: MembershipChange?, by server: HostedServer, amend: (inout ClusterConfiguration) -> Void = { _ in }
     ) throws(FlotillaError) -> LogIndex {
-        var actions = takeScratch()
+        var actions = acquireScratch()
         let result = server.core.changeMembership(change, now: now, actions: &actions, amend: amend)
         perform(&actions, for: server)
         markDirty(server)

@@ -136,7 +136,7 @@ extension Kernel {
 
     private func passGate(_ server: HostedServer, electorate: [ServerUID]?) {
         guard server.core.isAtGate else { return }
-        var actions = takeScratch()
+        var actions = acquireScratch()
         server.core.passGate(electorate: electorate, now: now, actions: &actions)
         perform(&actions, for: server)
         markDirty(server)

@@ -27,7 +27,7 @@ extension Kernel {
             inquiries.open[number] = NameInquiry(
                 items: page, awaited: nodes, deadline: now + configuration.suspicionCeiling)
             for peer in nodes { send(.whoHas(questions), correlation: number, to: peer) }
-            if includingSelf { take(holders(for: questions), into: number) }
+            if includingSelf { mergeHolders(holders(for: questions), into: number) }
             finishInquiryIfAnswered(number)
         }
     }
@@ -37,11 +37,11 @@ extension Kernel {
         guard let id = peer.id, inquiries.open[number]?.awaited.contains(where: { $0 === peer }) == true else { return }
         inquiries.open[number]?.awaited.removeAll { $0 === peer }
         inquiries.open[number]?.answered.insert(id)
-        take(holders, into: number)
+        mergeHolders(holders, into: number)
         finishInquiryIfAnswered(number)
     }
 
-    private func take(_ holders: [ServerSummary], into number: UInt64) {
+    private func mergeHolders(_ holders: [ServerSummary], into number: UInt64) {
         guard !holders.isEmpty, var inquiry = inquiries.open.removeValue(forKey: number) else { return }
         for holder in holders { inquiry.holders[holder.name, default: []].append(holder) }
         // A search needs no further answers once it has found a living cluster.

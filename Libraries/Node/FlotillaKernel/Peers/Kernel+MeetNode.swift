@@ -39,8 +39,8 @@ extension Kernel {
     func checkMeetNodeWaiters() {
         guard !meetNodeWaiters.isEmpty else { return }
         // After its disk was replaced, a node has another identity and is another peer with the same name.
-        respond(.done, to: meetNodeWaiters.take { isUp($0.awaited.peer.name) })
-        for (ticket, waiter) in meetNodeWaiters.takeExpired(at: now) {
+        respond(.done, to: meetNodeWaiters.remove { isUp($0.awaited.peer.name) })
+        for (ticket, waiter) in meetNodeWaiters.removeExpired(at: now) {
             let (name, address) = (waiter.peer.name, waiter.peer.seedAddress ?? waiter.peer.address)
             let reason = waiter.peer.refusalOfStranger.map { ": the fleets differ, and \($0)" } ?? ""
             let error = FlotillaError(

@@ -28,7 +28,7 @@ extension Kernel {
     package func refuseReads() {
         let error = FlotillaError(.shuttingDown, "node \(identity.name) is stopping")
         for server in servers {
-            for ticket in server.reads.takeLate(Instant(nanoseconds: .max)) { refuse(ticket, of: server, error) }
+            for ticket in server.reads.removeExpired(Instant(nanoseconds: .max)) { refuse(ticket, of: server, error) }
         }
     }
 }

@@ -45,7 +45,7 @@ extension Kernel {
 
     /// Answers the parked queries whose time is up.
     func unparkLateQueries(of server: HostedServer) {
-        for ticket in server.reads.takeLateParked(now) { answer(ticket, from: server) }
+        for ticket in server.reads.removeExpiredParked(now) { answer(ticket, from: server) }
     }
 
     /// Checks some parked queries, if that is due.
@@ -55,7 +55,7 @@ extension Kernel {
             let began = stopwatch()
             var timer = StepTimer(began: began)
             var woken: [WaitingReads.Ticket] = []
-            while let ticket = server.reads.takeParked(checkedBefore: server.applied) {
+            while let ticket = server.reads.removeParked(checkedBefore: server.applied) {
                 if !park(ticket, in: server) { woken.append(ticket) }
                 if timer.isOver(by: stopwatch) { break }
             }

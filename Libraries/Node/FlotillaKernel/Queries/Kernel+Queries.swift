@@ -108,7 +108,7 @@ extension Kernel {
     }
 
     func readIsReady(_ token: UInt64, at index: LogIndex, for server: HostedServer) {
-        guard var ticket = server.reads.take(token) else { return }
+        guard var ticket = server.reads.remove(token) else { return }
         if let refusal = refusalToWait(ticket, for: server) { return refuse(ticket, of: server, refusal) }
         guard ticket.needsMachine else { return answer(ticket, from: server) }
         ticket.isConfirmed = true
@@ -117,13 +117,13 @@ extension Kernel {
     }
 
     func readIsLost(_ token: UInt64, for server: HostedServer) {
-        guard let ticket = server.reads.take(token) else { return }
+        guard let ticket = server.reads.remove(token) else { return }
         refuse(ticket, of: server, notLeader(server))
     }
 
     /// Refuses the queries that wait for entries, since the server was removed from its cluster and may never get them.
     func refuseWaitingQueries(ofRemoved server: HostedServer) {
-        for ticket in server.reads.takeAllReady() { refuse(ticket, of: server, removed(server)) }
+        for ticket in server.reads.drainReady() { refuse(ticket, of: server, removed(server)) }
     }
 
     /// With this code a client asks another server.
@@ -135,7 +135,7 @@ extension Kernel {
     func checkWaitingQueries() {
         for server in trackedServers where !server.isDeleted && server.reads.count > 0 {
             unparkLateQueries(of: server)
-            for ticket in server.reads.takeLate(now) {
+            for ticket in server.reads.removeExpired(now) {
                 let reason =
                     ticket.after.map { "\(server.creation.id) has not applied entry \($0.index) in time" }
                     ?? (ticket.isConfirmed
@@ -151,7 +151,7 @@ extension Kernel {
         if !server.applyWaiters.isEmpty { answerApplyWaiters(of: server) }
         if server.reads.hasParked(checkedBefore: server.applied) { rechecks.add(server.flow) }
         guard !server.reads.isEmpty else { return }
-        for ticket in server.reads.takeReady(through: server.applied) { answer(ticket, from: server) }
+        for ticket in server.reads.removeReady(through: server.applied) { answer(ticket, from: server) }
     }
 
     func refuse(_ ticket: WaitingReads.Ticket, of server: HostedServer, _ error: FlotillaError) {

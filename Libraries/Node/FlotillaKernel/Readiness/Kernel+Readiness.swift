@@ -18,7 +18,7 @@ extension Kernel {
 
     func checkReadiness() {
         guard !readinessWaiters.isEmpty else { return }
-        let waiters = readinessWaiters.takeAll().filter { links[$0.ticket.link] != nil }.map {
+        let waiters = readinessWaiters.drain().filter { links[$0.ticket.link] != nil }.map {
             ($0, obstacle(toStore: $0.awaited))
         }
         if !isReady, waiters.contains(where: { $0.1 == nil }) { examineReadiness() }

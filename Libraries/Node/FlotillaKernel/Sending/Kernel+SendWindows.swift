@@ -12,7 +12,7 @@ extension Kernel {
     /// Has a leader send what it has gathered.
     @inline(__always)
     func flush(_ server: HostedServer) {
-        var actions = takeScratch()
+        var actions = acquireScratch()
         server.core.flush(log: LogView(server), links: ServerLinks(server), now: now, actions: &actions)
         perform(&actions, for: server)
         updateRemovalStatus(of: server)

@@ -71,12 +71,12 @@ extension Kernel {
 
     /// Answers the requests whose change is on disk, and those whose time is over.
     func checkDurableChanges() {
-        respond(.done, to: durableWaiters.takeFirst { $0 <= disk.settled })
+        respond(.done, to: durableWaiters.removePrefix { $0 <= disk.settled })
         let error = FlotillaError(
             .outcomeUnknown, "the change was made, but is not on disk yet: a power failure would undo it")
-        respond(.error(error), to: durableWaiters.takeExpired(at: now))
-        respond(.error(error), to: approvals.waiters.takeExpired(at: now))
-        for (ticket, awaited) in rosterBook.waiters.takeExpired(at: now) {
+        respond(.error(error), to: durableWaiters.removeExpired(at: now))
+        respond(.error(error), to: approvals.waiters.removeExpired(at: now))
+        for (ticket, awaited) in rosterBook.waiters.removeExpired(at: now) {
             let late = FlotillaError(.outcomeUnknown, "format level \(awaited.level) is approved, and not reached yet")
             let awaitsLevel = FormatRules(ownRow.level).needsUpgrade(to: awaited.level)
             respond(.error(awaitsLevel ? late : error), to: ticket)

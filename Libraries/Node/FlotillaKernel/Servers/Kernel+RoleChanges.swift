@@ -34,7 +34,7 @@ extension Kernel {
         output.events.append(.leaderChanged(server.creation.id, leader: leader.flatMap(server.name), term: term))
         guard leader != nil else { return }
         server.counters.leaderChanges += 1
-        for (ticket, _) in server.locateWaiters.takeAll() { answerLocate(ticket, about: server) }
+        for (ticket, _) in server.locateWaiters.drain() { answerLocate(ticket, about: server) }
         finishStartIfLed(server)
     }
 
@@ -53,6 +53,6 @@ extension Kernel {
         handoverEnded(outcome, for: server)
         // The node may have begun the transfer for a reason of its own, just before the client asked for another one.
         respond(
-            response(to: outcome, from: server, to: target), to: server.transferWaiters.take { $0.awaited == target })
+            response(to: outcome, from: server, to: target), to: server.transferWaiters.remove { $0.awaited == target })
     }
 }

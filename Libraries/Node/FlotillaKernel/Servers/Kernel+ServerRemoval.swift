@@ -81,7 +81,7 @@ extension Kernel {
         removeFromLists(server)
         applyMark.clear(server.uid)
         stopped.remove(server.uid)
-        respond(.error(error), to: stopped.waiters.take { $0.awaited == server.uid })
+        respond(.error(error), to: stopped.waiters.remove { $0.awaited == server.uid })
         entryMemory.remove(server.table)
         for ticket in durableStarts.removeValue(forKey: server.uid) ?? [] where links[ticket.link]?.peer == nil {
             respond(.error(error), to: ticket)
@@ -104,30 +104,30 @@ extension Kernel {
 
     /// Answers all requests that wait for a server which leaves the tables.
     func refuseWaiters(of server: HostedServer, _ error: FlotillaError) {
-        respond(.error(error), to: server.locateWaiters.takeAll())
-        respond(.error(error), to: server.snapshotWaiters.takeAll())
-        respond(.error(error), to: server.applyWaiters.takeAll())
-        respond(.error(error), to: server.logWaiters.takeAll())
+        respond(.error(error), to: server.locateWaiters.drain())
+        respond(.error(error), to: server.snapshotWaiters.drain())
+        respond(.error(error), to: server.applyWaiters.drain())
+        respond(.error(error), to: server.logWaiters.drain())
         logs.close(server, because: error)
         reject(entryMemory.drain(&server.delayed) + entryMemory.drain(&server.lowPriority), by: server, error)
         refuseWaitingWork(of: server, error)
         // The other members may have the entry that ends the cluster, and commit it.
         let ending =
             "the member of \(server.creation.clusterName) that was to delete the cluster was removed or stopped"
-        respond(.error(FlotillaError(.outcomeUnknown, ending)), to: server.endWaiters.takeAll())
-        respond(.error(error), to: server.transferWaiters.takeAll())
-        respond(.error(error), to: server.sessions.waiters.takeAll())
+        respond(.error(FlotillaError(.outcomeUnknown, ending)), to: server.endWaiters.drain())
+        respond(.error(error), to: server.transferWaiters.drain())
+        respond(.error(error), to: server.sessions.waiters.drain())
         for change in server.waitingChanges { respond(.error(error), to: change.ticket) }
         let lost = "the member of \(server.creation.clusterName) that accepted the change was removed or stopped"
-        respond(.error(FlotillaError(.outcomeUnknown, lost)), to: server.changeWaiters.takeAll())
-        for ticket in server.reads.takeLate(Instant(nanoseconds: .max)) { refuse(ticket, of: server, error) }
+        respond(.error(FlotillaError(.outcomeUnknown, lost)), to: server.changeWaiters.drain())
+        for ticket in server.reads.removeExpired(Instant(nanoseconds: .max)) { refuse(ticket, of: server, error) }
         // The other members may have committed the commands that this one had in its log.
         let unknown = FlotillaError(
             .outcomeUnknown,
             "the member of \(server.creation.clusterName) that accepted the command was removed or stopped")
-        reject(server.pending.takeAll(from: .zero), by: server, unknown)
+        reject(server.pending.drain(from: .zero), by: server, unknown)
         rejectLateReplies(of: server, unknown)
-        reject(server.displaced.takeAll().map(\.waiter), by: server, unknown)
+        reject(server.displaced.drain().map(\.waiter), by: server, unknown)
     }
 
     // MARK: Jobs

@@ -252,7 +252,7 @@ extension Kernel {
         stopped.pendingWrites[uid] = nil
         // After a shrink the server is the only voter, so what it has on disk is committed.
         if let standIn = stopped[uid] { shrinkIsFinal(of: standIn) }
-        respond(.done, to: stopped.waiters.take { $0.awaited == uid })
+        respond(.done, to: stopped.waiters.remove { $0.awaited == uid })
         retryStops()
     }
 
@@ -263,7 +263,7 @@ extension Kernel {
         retryStops()
         let error = FlotillaError(
             .outcomeUnknown, "the member's latest writes are not durable yet; the member stops anyway")
-        respond(.error(error), to: stopped.waiters.takeExpired(at: now))
+        respond(.error(error), to: stopped.waiters.removeExpired(at: now))
     }
 
     // MARK: Starting again

@@ -79,7 +79,7 @@ struct WaitingReads {
         return nextToken
     }
 
-    mutating func take(_ token: UInt64) -> Ticket? {
+    mutating func remove(_ token: UInt64) -> Ticket? {
         let ticket = asked.removeValue(forKey: token)
         if let ticket { release(ticket) }
         return ticket
@@ -91,7 +91,7 @@ struct WaitingReads {
         ready.insert((index, ticket), at: position)
     }
 
-    mutating func takeReady(through applied: LogIndex) -> [Ticket] {
+    mutating func removeReady(through applied: LogIndex) -> [Ticket] {
         let count = ready.prefix { $0.index <= applied }.count
         let tickets = ready.prefix(count).map(\.ticket)
         ready.removeFirst(count)
@@ -100,19 +100,19 @@ struct WaitingReads {
 
     /// Takes all tickets whose deadline has passed: those without a read index in the order in which they came, then
     /// the others.
-    mutating func takeLate(_ now: Instant) -> [Ticket] {
+    mutating func removeExpired(_ now: Instant) -> [Ticket] {
         let late = asked.filter { $0.value.deadline <= now }.keys.sorted()
         let tickets =
             late.compactMap { asked.removeValue(forKey: $0) } + ready.map(\.ticket).filter { $0.deadline <= now }
         ready.removeAll { $0.ticket.deadline <= now }
-        return release(tickets) + takeLateParked(now)
+        return release(tickets) + removeExpiredParked(now)
     }
 
     /// Takes all tickets that wait for an index to be applied. Called when the server will never apply it.
-    mutating func takeAllReady() -> [Ticket] {
+    mutating func drainReady() -> [Ticket] {
         let tickets = ready.map(\.ticket)
         ready.removeAll()
-        return release(tickets) + takeLateParked(Instant(nanoseconds: .max))
+        return release(tickets) + removeExpiredParked(Instant(nanoseconds: .max))
     }
 
     mutating func park(_ ticket: Ticket, checkedAt index: LogIndex) {
@@ -122,14 +122,14 @@ struct WaitingReads {
 
     func hasParked(checkedBefore index: LogIndex) -> Bool { !parked.isEmpty && parked[0].index < index }
 
-    mutating func takeParked(checkedBefore index: LogIndex) -> Ticket? {
+    mutating func removeParked(checkedBefore index: LogIndex) -> Ticket? {
         guard hasParked(checkedBefore: index) else { return nil }
         let ticket = parked.removeFirst().ticket
         release(ticket)
         return ticket
     }
 
-    mutating func takeLateParked(_ now: Instant) -> [Ticket] {
+    mutating func removeExpiredParked(_ now: Instant) -> [Ticket] {
         let tickets = parked.compactMap { $0.ticket.deadline <= now ? $0.ticket : nil }
         if !tickets.isEmpty { parked.removeAll { $0.ticket.deadline <= now } }
         return release(tickets)

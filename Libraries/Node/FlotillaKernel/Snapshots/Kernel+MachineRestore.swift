@@ -31,7 +31,7 @@ extension Kernel {
             server.isCatalogue
             ? nil : capacity.restores.map { RestoreBudget.Claim(for: Int(clamping: file.bytes), in: $0) }
         start(
-            .restore(file) { piece in try restorer.take(piece, within: claim) }, of: server.uid,
+            .restore(file) { piece in try restorer.receive(piece, within: claim) }, of: server.uid,
             .restore(restorer, file, metadata, claim))
     }
 
@@ -104,7 +104,7 @@ extension Kernel {
 
 extension MachineRestorer {
     /// Takes the next piece of a snapshot's file, or `nil` at its end.
-    fileprivate func take(_ piece: SnapshotPiece?, within claim: RestoreBudget.Claim?) throws(WireError) {
+    fileprivate func receive(_ piece: SnapshotPiece?, within claim: RestoreBudget.Claim?) throws(WireError) {
         switch piece {
         case nil: try complete()
         case .live: break

@@ -62,13 +62,13 @@ extension Kernel {
     private func rejectCoveredCommands(of server: HostedServer, through index: LogIndex) {
         let unknown = FlotillaError(
             .outcomeUnknown, "\(server.creation.id) has caught up from a snapshot: the command's outcome is not known")
-        reject(server.pending.takeAll(through: index), by: server, unknown)
+        reject(server.pending.drain(through: index), by: server, unknown)
     }
 
     /// Replaces the whole log by a snapshot that is durable.
     func resetLog(of server: HostedServer, after index: LogIndex) {
         seal(server)
-        displace(server.pending.takePlaces(from: index.next), of: server)
+        displace(server.pending.drainWithIndexes(from: index.next), of: server)
         entryMemory.update(server.table) { $0.reset(after: index) }
         logs.reset(server, after: index)
         server.segmentReads.releaseFetched()

@@ -102,7 +102,7 @@ extension Kernel {
         }
         // A request for a later state gets its own attempt, because that state may be valid.
         let written = server.log.snapshots.newestIndex
-        let refused = server.snapshotWaiters.take { $0.awaited > written && $0.awaited <= index }
+        let refused = server.snapshotWaiters.remove { $0.awaited > written && $0.awaited <= index }
         respond(.error(FlotillaError(.unsupported, message)), to: refused)
     }
 
@@ -177,6 +177,6 @@ extension Kernel {
     func floorIsDurable(_ server: HostedServer, _ index: LogIndex) {
         guard let file = logs.raiseFloor(of: server, to: index) else { return }
         announce(file, of: server)
-        respond(.done, to: server.snapshotWaiters.take { $0.awaited <= index })
+        respond(.done, to: server.snapshotWaiters.remove { $0.awaited <= index })
     }
 }

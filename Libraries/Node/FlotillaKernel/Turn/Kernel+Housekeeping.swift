@@ -86,7 +86,7 @@ extension Kernel {
             reportStrays()
             deleteRemovedServersIfLeaving()
             reportForbiddenRequests()
-            output.audits += auditTrail.takeExpired(at: now)
+            output.audits += auditTrail.removeExpired(at: now)
         }
         for slot in sweep.advance(to: now, of: servers.slotCount) where !sweep.isIdle(slot) {
             guard let server = servers[slot: slot] else { continue }

@@ -90,7 +90,7 @@ extension Kernel {
             case .serverDeleted(let uid):
                 guard deletions.isServerRecord(uid) else { break }
                 deletions.reached(.durable, uid)
-                start(.removeServer(keeping: discarded.takeOrder(for: uid)), of: uid, .removal)
+                start(.removeServer(keeping: discarded.removeOrder(for: uid)), of: uid, .removal)
             case .snapshotFloor(let uid, let index):
                 if let server = hosted(uid) { floorIsDurable(server, index) }
             case .fileClosed(let contents): logs.logFilesClosed([contents])
@@ -185,7 +185,7 @@ extension Kernel {
     }
 
     /// Takes all of `output`, and leaves it empty.
-    package func takeOutput() -> Output {
+    package func drainOutput() -> Output {
         defer { output = Output() }
         return output
     }
@@ -208,7 +208,7 @@ extension Kernel {
     // MARK: Memory for actions
 
     /// Lends the memory for one list of actions. A step within a step gets a new one.
-    func takeScratch() -> Actions {
+    func acquireScratch() -> Actions {
         var actions = Actions()
         swap(&actions, &scratch)
         return actions

@@ -180,7 +180,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
     func end() {
         if let kernel {
             world.checker.ended(kernel)
-            kernel.takeApart()
+            kernel.tearDown()
         }
         phase = .ended
         for mount in mounts { mount.end() }
@@ -260,7 +260,7 @@ package final class NodeProcess: Party, @unchecked Sendable {
 
     private func carryOut() {
         guard let kernel else { return }
-        let output = kernel.takeOutput()
+        let output = kernel.drainOutput()
         for record in output.records { world.trace.mix(record) }
         for job in output.jobs { world.trace.mix(job) }
         if !output.settledDeletions.isEmpty { log?.forgetDeletions(output.settledDeletions) }

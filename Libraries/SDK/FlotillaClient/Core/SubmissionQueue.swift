@@ -53,7 +53,7 @@ final class SubmissionQueue: Sendable {
             return has(length) ? nil : .full
         }
 
-        mutating func take(_ bytes: Int) {
+        mutating func acquire(_ bytes: Int) {
             openCount += 1
             openBytes += bytes
         }
@@ -315,7 +315,7 @@ extension SubmissionQueue.State {
 
     fileprivate mutating func admit(_ waiter: SubmissionQueue.Waiter) {
         let position = buildingPosition(route: waiter.route, kind: waiter.kind)
-        budget.take(waiter.item.readableBytes)
+        budget.acquire(waiter.item.readableBytes)
         building[position].append(waiter.item, correlation: waiter.correlation)
         endRun(at: position, waiter.sink, waiter.deadline)
     }

@@ -73,7 +73,7 @@ struct SubmittedFrame: Sendable {
                 buffer.moveWriterIndex(to: offset)
                 return refusal
             }
-            budget.take(length)
+            budget.acquire(length)
             items.append(SubmittedItem(correlation: correlation, offset: offset, length: length))
             next += 1
             if isFull { return nil }
