@@ -90,27 +90,31 @@ func tests(_ name: String, _ dependencies: [Target.Dependency]) -> Target {
 // A library imports only the libraries that precede it.
 let libraries: [Target] = [
     .target(name: "CFlotilla", path: "Libraries/Support/CFlotilla", cSettings: [.define("_GNU_SOURCE")]),
+    library("FlotillaMemory", in: "Support", ["CFlotilla", nioCore], settings: hot),
     library("FlotillaWire", in: "Protocol", ["CFlotilla", nioCore], settings: hot),
     // Decoding of text files, arguments and environment variables.
     library("FlotillaText", in: "Support", ["FlotillaWire"]),
     library("FlotillaAccess", in: "Protocol", ["FlotillaWire"]),
-    library("FlotillaConsensus", in: "Node", ["FlotillaWire"], settings: hot + counted),
+    library("FlotillaConsensus", in: "Node", ["FlotillaWire", "FlotillaMemory"], settings: hot + counted),
     library("FlotillaFleet", in: "Node", ["FlotillaWire", "FlotillaConsensus"], settings: hot + counted),
-    library("FlotillaStorage", in: "Node", ["FlotillaWire", "CFlotilla", nioCore, deque], settings: hot + counted),
+    library(
+        "FlotillaStorage", in: "Node", ["FlotillaWire", "FlotillaMemory", "CFlotilla", nioCore, deque],
+        settings: hot + counted),
     library(
         "FlotillaLog", in: "Node", ["FlotillaWire", "FlotillaConsensus", "FlotillaStorage", nioCore, deque],
         settings: hot + counted),
-    library("FlotillaMachine", in: "StateMachines", ["FlotillaWire", nioCore], settings: hot + counted),
     library(
-        "FlotillaMachines", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, deque],
+        "FlotillaMachine", in: "StateMachines", ["FlotillaWire", "FlotillaMemory", nioCore], settings: hot + counted),
+    library(
+        "FlotillaMachines", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", "FlotillaMemory", nioCore, deque],
         settings: hot + counted),
     library(
         "FlotillaCoding", in: "StateMachines", ["FlotillaMachine", "FlotillaWire", nioCore, hashTrees], settings: hot),
     library(
         "FlotillaKernel", in: "Node",
         [
-            "FlotillaWire", "FlotillaAccess", "FlotillaConsensus", "FlotillaFleet", "FlotillaStorage", "FlotillaLog",
-            "FlotillaMachine", nioCore, deque, heap,
+            "FlotillaWire", "FlotillaMemory", "FlotillaAccess", "FlotillaConsensus", "FlotillaFleet", "FlotillaStorage",
+            "FlotillaLog", "FlotillaMachine", nioCore, deque, heap,
         ], settings: hot + counted),
     library("FlotillaDNS", in: "Support", [nioCore, nioPosix]),
     // Certificates, keys and TLS, for clients and servers.
@@ -120,7 +124,7 @@ let libraries: [Target] = [
     library(
         "FlotillaNode", in: "Node",
         [
-            "FlotillaKernel", "FlotillaAccess", "FlotillaDNS", "FlotillaSecurity", "FlotillaWire",
+            "FlotillaKernel", "FlotillaAccess", "FlotillaDNS", "FlotillaSecurity", "FlotillaWire", "FlotillaMemory",
             "FlotillaConsensus", "FlotillaStorage", "FlotillaMachine", "CFlotilla", nioCore, nioPosix, logging,
             lifecycle,
         ], settings: hot),
@@ -139,8 +143,8 @@ let libraries: [Target] = [
     library(
         "FlotillaClient", in: "SDK",
         [
-            "FlotillaDNS", "FlotillaSecurity", "FlotillaWire", "FlotillaMachine", "FlotillaMachines", nioCore,
-            nioPosix, deque, logging, lifecycle,
+            "FlotillaDNS", "FlotillaSecurity", "FlotillaWire", "FlotillaMemory", "FlotillaMachine", "FlotillaMachines",
+            nioCore, nioPosix, deque, logging, lifecycle,
         ], settings: hot),
     library(
         "FlotillaStore", in: "SDK",
@@ -232,8 +236,8 @@ let services: [Target] = [
         "FlotillaEtcd", in: "Services/etcd/Gateway",
         [
             "EtcdMessages", "Flotilla", "FlotillaAccess", "FlotillaSecurity", "FlotillaServing", "FlotillaText",
-            "CFlotilla", protobuf, nioHPACK, hummingbird, hummingbirdCore, arguments, lifecycle, logging, nioCore,
-            nioPosix, crypto, deque,
+            "FlotillaMemory", "CFlotilla", protobuf, nioHPACK, hummingbird, hummingbirdCore, arguments, lifecycle,
+            logging, nioCore, nioPosix, crypto, deque,
         ], settings: hot),
     program("FlotillaEtcdCommand", in: "Services/etcd/Main", ["FlotillaEtcd", "FlotillaServing"]),
 ]
@@ -294,6 +298,7 @@ let testTargets: [Target] = [
             "FlotillaEmbedded", "FlotillaClient", "FlotillaMachines", "FlotillaNode", "FlotillaTestNode",
             "FlotillaCoding", "FlotillaWire", "Hall", nioCore, logging, lifecycle, signals, metrics, hummingbird,
         ]),
+    tests("FlotillaMemoryTests", ["FlotillaMemory"]),
     tests("FlotillaWireTests", ["FlotillaWire", "CFlotilla", nioCore]),
     tests("FlotillaTextTests", ["FlotillaText", "FlotillaWire"]),
     tests("FlotillaAccessTests", ["FlotillaAccess", "FlotillaWire", nioCore]),

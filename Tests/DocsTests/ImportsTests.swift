@@ -5,7 +5,8 @@ import Testing
 @Suite struct ImportsTests {
     /// From the lowest to the highest, as in Package.swift.
     private static let layers = [
-        "Support/CFlotilla", "Protocol/FlotillaWire", "Support/FlotillaText", "Protocol/FlotillaAccess",
+        "Support/CFlotilla", "Support/FlotillaMemory",
+        "Protocol/FlotillaWire", "Support/FlotillaText", "Protocol/FlotillaAccess",
         "Node/FlotillaConsensus", "Node/FlotillaFleet", "Node/FlotillaStorage", "Node/FlotillaLog",
         "StateMachines/FlotillaMachine",
         "StateMachines/FlotillaMachines", "StateMachines/FlotillaCoding", "Node/FlotillaKernel", "Support/FlotillaDNS",
@@ -38,7 +39,7 @@ import Testing
     /// reads clocks.
     @Test(arguments: [
         "Protocol/FlotillaWire", "Protocol/FlotillaAccess", "Node/FlotillaConsensus", "Node/FlotillaFleet",
-        "Node/FlotillaLog", "StateMachines/FlotillaMachine",
+        "Node/FlotillaLog", "Support/FlotillaMemory", "StateMachines/FlotillaMachine",
         "StateMachines/FlotillaMachines", "Node/FlotillaKernel",
     ])
     func `the synchronous layers import no I/O`(library: String) throws {

@@ -1,6 +1,7 @@
 import CFlotilla
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaMemory
 import FlotillaStorage
 import FlotillaWire
 import Logging

@@ -1,3 +1,4 @@
+import FlotillaMemory
 import FlotillaWire
 import NIOCore
 

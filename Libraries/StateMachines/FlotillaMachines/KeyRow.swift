@@ -1,3 +1,4 @@
+import FlotillaMemory
 import FlotillaWire
 
 /// The sorted keys of one tree node, laid out for searches with few cache misses.

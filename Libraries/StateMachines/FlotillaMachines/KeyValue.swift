@@ -1,4 +1,5 @@
 import FlotillaMachine
+import FlotillaMemory
 import FlotillaWire
 import NIOCore
 

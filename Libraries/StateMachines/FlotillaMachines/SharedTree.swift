@@ -1,3 +1,4 @@
+import FlotillaMemory
 import FlotillaWire
 
 /// An element of a `SharedTree`.

@@ -1,4 +1,5 @@
 import DequeModule
+import FlotillaMemory
 import FlotillaWire
 
 /// Limits the memory that a node uses to respond to clients to 64 to 128 MiB, and divides that memory among flows.

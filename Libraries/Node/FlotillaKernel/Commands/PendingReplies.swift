@@ -1,3 +1,4 @@
+import FlotillaMemory
 import FlotillaWire
 
 /// The clients that wait for their commands to be applied: a ring indexed by log position. A dictionary would cost as

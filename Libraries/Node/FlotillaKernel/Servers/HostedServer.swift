@@ -2,6 +2,7 @@ import FlotillaConsensus
 import FlotillaFleet
 import FlotillaLog
 import FlotillaMachine
+import FlotillaMemory
 import FlotillaStorage
 import FlotillaWire
 

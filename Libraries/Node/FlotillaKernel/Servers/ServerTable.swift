@@ -1,3 +1,4 @@
+import FlotillaMemory
 import FlotillaStorage
 import FlotillaWire
 

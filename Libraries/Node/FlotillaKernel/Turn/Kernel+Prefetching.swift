@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaMachine
+import FlotillaMemory
 import FlotillaStorage
 import FlotillaWire
 import NIOCore

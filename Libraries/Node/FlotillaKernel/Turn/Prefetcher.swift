@@ -1,3 +1,4 @@
+import FlotillaMemory
 import FlotillaWire
 
 /// Fetches the state of servers into the processor's cache shortly before the kernel works on them.

@@ -1,3 +1,4 @@
+import FlotillaMemory
 import FlotillaWire
 
 /// A dictionary with servers as keys, for look-ups that each command needs. Its hash is much cheaper than that of

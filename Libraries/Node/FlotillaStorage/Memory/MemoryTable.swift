@@ -1,4 +1,5 @@
 import DequeModule
+import FlotillaMemory
 import FlotillaWire
 import NIOCore
 

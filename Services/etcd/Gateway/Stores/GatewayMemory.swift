@@ -1,4 +1,5 @@
 import CFlotilla
+import FlotillaMemory
 import FlotillaWire
 import ServiceLifecycle
 import Synchronization

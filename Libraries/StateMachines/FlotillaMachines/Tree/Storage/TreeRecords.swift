@@ -1,3 +1,4 @@
+import FlotillaMemory
 import FlotillaWire
 
 /// The keys of a tree and their history, in three indexes that share the records.

@@ -1,4 +1,4 @@
-import FlotillaWire
+import FlotillaMemory
 import Testing
 
 @Suite struct HeapTrimmerTests {

@@ -1,0 +1,13 @@
+import Testing
+
+@testable import FlotillaMemory
+
+@Suite struct MemoryRangeTests {
+    @Test func `a range has each line that its bytes touch, and may name freed memory`() {
+        func range(_ address: UInt, _ bytes: Int) -> MemoryRange {
+            MemoryRange(UnsafeRawPointer(bitPattern: address), bytes: bytes)
+        }
+        #expect([range(4_096, 64), range(4_100, 64), range(4_096, 1 << 20)].map(\.packed) == [4_097, 4_098, 4_159])
+        range(4_096, 1_000).prefetch()
+    }
+}
