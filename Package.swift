@@ -277,6 +277,7 @@ let testTargets: [Target] = [
     tests("FlotillaConsensusTests", ["FlotillaConsensus", "FlotillaWire"]),
     tests("FlotillaFleetTests", ["FlotillaFleet", "FlotillaConsensus", "FlotillaWire"]),
     tests("FlotillaStorageTests", ["FlotillaStorage", "FlotillaWire", "CFlotilla", nioCore, deque]),
+    tests("FlotillaLogTests", ["FlotillaLog", "FlotillaConsensus", "FlotillaStorage", "FlotillaWire", nioCore]),
     tests(
         "FlotillaNodeTests",
         [

@@ -1,10 +1,7 @@
-import FlotillaConsensus
-import FlotillaLog
-import FlotillaWire
 import NIOCore
 import Testing
 
-@testable import FlotillaKernel
+@testable import FlotillaLog
 
 @Suite struct IndirectTests {
     private struct Owner {
@@ -27,7 +24,9 @@ import Testing
         owner.buffer = ByteBufferAllocator().buffer(capacity: 1_024)
         owner.buffer?.writeInteger(7)
         let place = owner.buffer?.withUnsafeReadableBytes(\.baseAddress)
-        for _ in 0..<100 { owner.buffer?.writeInteger(7) }
-        #expect(place != nil && owner.buffer?.withUnsafeReadableBytes(\.baseAddress) == place)
+        for _ in 0..<100 {
+            owner.buffer?.writeInteger(7)
+            #expect(place != nil && owner.buffer?.withUnsafeReadableBytes(\.baseAddress) == place)
+        }
     }
 }

@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaWire
 import Testing
 
-@testable import FlotillaKernel
+@testable import FlotillaLog
 
 /// When a server takes snapshots to get rid of entries that no member has.
 @Suite struct LostEntriesTests {
@@ -10,7 +10,7 @@ import Testing
     private func snapshots(_ lost: inout LostEntries, of indexes: [UInt64], in seconds: Range<Int>) -> [Int] {
         seconds.filter { second in
             lost.add(LogIndex(indexes[second % indexes.count]))
-            return lost.takeTurn(at: Instant.zero + .seconds(second))
+            return lost.admitSnapshot(at: Instant.zero + .seconds(second))
         }
     }
 

@@ -1,0 +1,80 @@
+import FlotillaStorage
+import FlotillaWire
+import Testing
+
+@testable import FlotillaLog
+
+@Suite struct GapRepairTests: LogScenario {
+    let store = makeStore()
+
+    /// Starts to search a log whose only segment begins at entry 9.
+    init() throws {
+        try takeSnapshot(appending: 10)
+        try writeSegment()
+        try takeSnapshot(live: 2)
+        try settle()
+        try #require(store.fillGaps(of: server))
+    }
+
+    @Test func `missing entries are fetched into a new segment`() throws {
+        try finish("find gaps", with: .examined([3, 4]))
+        #expect(store.fillGaps(of: server) && jobs.isEmpty)
+        try writeSegment()
+        let current = log.segments
+        receiveEntries(entries([3, 4]), first: 3)
+        for case .fillGaps(let order, _) in host.jobs.map(\.work) {
+            #expect(order.segments == current && order.number == current.nextNumber)
+        }
+        let new = segment(current.nextNumber, 3...4, of: server.uid, kind: .thinned)
+        try finish("fill gaps with 200 bytes", with: .filled([new]))
+        #expect(host.events.drain() == ["repaired 2"])
+        #expect(log.segments.lookUp(3) == new && !log.work.isWritingSegments)
+    }
+
+    @Test func `a gap within a segment leads to a repair of that segment`() throws {
+        try finish("find gaps", with: .examined([12]))
+        #expect(jobs == ["examine 9...20"])
+    }
+
+    @Test(arguments: [false, true])
+    func `an empty search pauses searches for a minute or until the next snapshot`(takesSnapshot: Bool) throws {
+        try finish("find gaps")
+        advance(seconds: 59)
+        #expect(!store.fillGaps(of: server) && !log.isRepairing)
+        if takesSnapshot { try takeSnapshot(appending: 1) } else { advance(seconds: 1) }
+        #expect(store.fillGaps(of: server))
+    }
+
+    @Test func `an entry that no member has does not block the other entries`() throws {
+        try finish("find gaps", with: .examined([3, 4]))
+        receiveEmptyReplies(for: 3)
+        receiveEntries(entries([4]), first: 4)
+        #expect(host.messages.drain() == ["ask A for [3, 4]", "ask B for [3, 4]", "ask A for [4]"])
+        #expect(jobs == ["fill gaps with 100 bytes"])
+    }
+
+    @Test func `entries take turns while a member is unreachable`() throws {
+        host.membersDown = [memberB]
+        try finish("find gaps", with: .examined([3, 4]))
+        for index: LogIndex in [3, 4, 3] {
+            receiveEmptyReplies(for: index, from: [memberA])
+            checkRepairs(after: 1)
+        }
+        #expect(
+            host.messages.drain() == [
+                "ask A for [3, 4]", "ask A for [4]", "ask A for [4]", "ask A for [3]", "ask A for [4]",
+            ])
+    }
+
+    @Test func `a search is abandoned when all members have lacked all entries for ten seconds`() throws {
+        try finish("find gaps", with: .examined([3, 4]))
+        for _ in 1...2 {
+            receiveEmptyReplies(for: 3)
+            receiveEmptyReplies(for: 4)
+            #expect(host.messages.drain().first == "ask A for [3, 4]")
+            checkRepairs(after: 10)
+        }
+        #expect(host.events.drain() == ["abandoned missing 4"])
+        #expect(!store.fillGaps(of: server))
+    }
+}

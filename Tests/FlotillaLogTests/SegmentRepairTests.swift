@@ -1,0 +1,116 @@
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaLog
+
+@Suite struct SegmentRepairTests: LogScenario {
+    let store = makeStore()
+
+    init() throws { try writeSegment() }
+
+    @Test func `a damaged segment is examined, fetched, rewritten and deleted`() throws {
+        try findDamage(at: [3, 4, 7])
+        receiveEntries(entries([3, 4]), first: 3)
+        receiveEntries(entries([7]), first: 7)
+        #expect(host.messages.drain() == ["ask A for [3, 4, 7]", "ask A for [7]"])
+        try finish("repair 1...10 with 300 bytes")
+        try finish("remove segments [1]")
+        #expect(host.events.drain() == ["repair started", "repaired 3"])
+        #expect(host.steps.drain() == ["entriesFetched"])
+        #expect(!log.isRepairing && !log.work.isWritingSegments && store.repairingServers.isEmpty)
+    }
+
+    @Test func `no repair starts for a foreign file, for uncommitted entries or without other members`() throws {
+        for error in [StorageError.invalidData, .unreadable("data"), .corrupt(segment: 1, of: stranger)] {
+            #expect(!store.repair(server, after: error))
+        }
+        try writeSegment(committing: false)
+        #expect(store.repair(server, segment: try #require(log.segments.lookUp(11)).number))
+        host.otherMembers = []
+        #expect(!store.repair(server, segment: 1))
+        #expect(jobs == [])
+    }
+
+    @Test func `the examination and the rewrite wait for flushes`() throws {
+        startFlush()
+        store.repair(server, segment: 1)
+        try finish("flush 11...20")
+        try finish("examine 1...10", with: .examined([3]))
+        startFlush()
+        receiveEntries(entries([3]), first: 3)
+        #expect(jobs == ["flush 21...30"])
+        try finish("flush 21...30")
+        #expect(jobs == ["repair 1...10 with 100 bytes"])
+    }
+
+    @Test func `a corrupt, truncated or wrong reply counts as empty`() throws {
+        var (corrupt, truncated) = (entries([3, 4]), entries([3, 4]))
+        corrupt.setInteger(UInt8.max, at: 199)
+        truncated.moveWriterIndex(to: 120)
+        for bytes in [corrupt, truncated, entries([4]), entries([3], term: 2), entries([3, 4, 5])] {
+            let node = try Self()
+            try node.findDamage(at: [3, 4])
+            node.receiveEntries(bytes, first: 3)
+            #expect(node.host.messages.drain() == ["ask A for [3, 4]", "ask B for [3, 4]"])
+        }
+    }
+
+    @Test func `unrequested and duplicate replies are ignored in every phase`() throws {
+        receiveEntries(entries([3]), first: 3)
+        store.repair(server, segment: 1)
+        receiveEntries(entries([3]), first: 3)
+        try finish("examine 1...10", with: .examined([3]))
+        receiveEntries(entries([3]), first: 3, from: stranger)
+        receiveEntries(entries([4]), first: 4)
+        receiveEmptyReplies(for: 3, from: [memberB])
+        #expect(jobs == [])
+        for _ in 1...2 { receiveEntries(entries([3]), first: 3) }
+        checkRepairs(after: 1)
+        #expect(host.messages.drain() == ["ask A for [3]"])
+        #expect(jobs == ["repair 1...10 with 100 bytes"])
+    }
+
+    @Test func `another member is asked after a second, and a late reply is still accepted`() throws {
+        try findDamage(at: [3])
+        checkRepairs(after: 0)
+        #expect(host.messages.drain() == ["ask A for [3]"])
+        checkRepairs(after: 1)
+        #expect(host.messages.drain() == ["ask B for [3]"])
+        receiveEntries(entries([3]), first: 3, from: memberA)
+        #expect(jobs == ["repair 1...10 with 100 bytes"])
+    }
+
+    @Test func `a repair without replies takes turns with a waiting repair`() throws {
+        try writeSegment()
+        try findDamage(at: [3])
+        store.repair(server, segment: try #require(log.segments.lookUp(11)).number)
+        store.repair(server, segment: 1)
+        checkRepairs(after: 1)
+        try finish("examine 11...20")
+        try finish("repair 11...20 with 0 bytes", with: .repaired(nil))
+        #expect(jobs == ["examine 1...10"])
+    }
+
+    @Test func `a segment that has been compacted away is not rewritten`() throws {
+        try findDamage(at: [3])
+        try takeSnapshot(appending: 10)
+        var outcome = CompactionOutcome()
+        outcome.needless = [1]
+        try finish("minor compaction", with: .compacted(outcome))
+        try settle()
+        receiveEntries(entries([3]), first: 3)
+        #expect(jobs.isEmpty && !log.isRepairing)
+    }
+
+    @Test func `a failed job ends the repair, and only a write error ends the node`() throws {
+        let file = try takeSnapshot()
+        try settle()
+        for error in [StorageError.diskFull, .unreadable(file.path), .writeFailed] {
+            try findDamage(at: [])
+            try fail("repair 1...10 with 0 bytes", with: error)
+        }
+        #expect(host.fatalErrors == [.writeFailed] && log.damagedSnapshots.needsReplacement)
+    }
+}
