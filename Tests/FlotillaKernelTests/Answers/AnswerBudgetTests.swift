@@ -1,11 +1,11 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// Clients ask for more than they read, or than the node has time for.
@@ -121,7 +121,7 @@ import Testing
                 body.writeBool(true)
             }
         }
-        #expect(busy.storage.logReaders.count == 1)
+        #expect(busy.log.clients.nextIndexes(at: fleet.now).count == 1)
         fleet.setStalled(false, client.link, of: fleet[1])
         #expect(client.responses[9] == .archive(.log(LogRead(first: 1, committed: 2, entries: ByteBuffer()))))
     }

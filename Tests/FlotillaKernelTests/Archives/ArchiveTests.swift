@@ -92,8 +92,7 @@ import Testing
         _ = client.add(3, 4, to: server.uid)
         let last = server.applied
         let regions = server.table.regions(from: 1, through: last)
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...last))
-        server.log.flushed = last
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...last))
         server.table.release(through: last)
         let asked = client.ask(.archive(.readLog(server.uid, from: 1, timeoutMilliseconds: 1_000)))
         let job = try #require(fleet[1].jobs.first)
@@ -114,7 +113,7 @@ import Testing
         let second = client.ask(.archive(.watch(after: number, timeoutMilliseconds: 60_000)))
         #expect(news(client, second) == nil)
         _ = client.add(3, to: server.uid)
-        fleet[1].kernel.snapshotWritten(Samples.snapshot(of: server.uid, server.applied), for: server)
+        fleet[1].kernel.simulateSnapshot(Samples.snapshot(of: server.uid, server.applied), of: server)
         fleet.settle()
         let expected = SnapshotAnnouncements.Snapshot(
             cluster: server.creation.clusterName, server: server.uid,
@@ -149,7 +148,7 @@ import Testing
         func takeSnapshot() -> SnapshotFile {
             _ = client.add(3, to: server.uid)
             let file = Samples.snapshot(of: server.uid, server.applied)
-            fleet[1].kernel.snapshotWritten(file, for: server)
+            fleet[1].kernel.simulateSnapshot(file, of: server)
             fleet.run(milliseconds: 100)
             return file
         }
@@ -157,13 +156,13 @@ import Testing
         let looked = takeSnapshot()
         let name = try #require(try read(nil, at: 0, "abc", of: server, fleet, client)).name
         #expect(name == SnapshotName(index: looked.index, term: looked.term))
-        #expect(server.storage.archiveReads.isEmpty, "who only looks which is the newest keeps nothing")
+        #expect(!server.log.clients.areReadingSnapshots, "who only looks which is the newest keeps nothing")
         let middle = try read(name, at: 3, "def", of: server, fleet, client)
         #expect(middle?.content == .file(bytes: ByteBuffer(string: "def"), length: 10))
         let second = takeSnapshot()
         #expect(isThere(looked))
         #expect(try read(name, at: 6, "ghij", of: server, fleet, client) != nil)
-        #expect(server.storage.archiveReads.isEmpty && !isThere(looked), "that was the last part")
+        #expect(!server.log.clients.areReadingSnapshots && !isThere(looked), "that was the last part")
         #expect(try read(name, at: 6, "", of: server, fleet, client)?.content == .gone)
         let other = SnapshotName(index: second.index, term: second.term)
         _ = try read(other, at: 3, "def", of: server, fleet, client)
@@ -177,14 +176,14 @@ import Testing
         let (fleet, server, client) = try started()
         _ = client.add(3, to: server.uid)
         let file = Samples.snapshot(of: server.uid, server.applied)
-        fleet[1].kernel.snapshotWritten(file, for: server)
+        fleet[1].kernel.simulateSnapshot(file, of: server)
         fleet.run(milliseconds: 100)
         fleet[1].jobs = []
         let name = SnapshotName(index: file.index, term: file.term)
         let asked = client.ask(.archive(.readSnapshot(server.uid, name, .file(offset: 0))))
         let job = try #require(fleet[1].jobs.first)
         _ = client.add(3, to: server.uid)
-        fleet[1].kernel.snapshotWritten(Samples.snapshot(of: server.uid, server.applied), for: server)
+        fleet[1].kernel.simulateSnapshot(Samples.snapshot(of: server.uid, server.applied), of: server)
         fleet.run(milliseconds: 31_000)
         let content = SnapshotPart.Content.file(bytes: ByteBuffer(string: "abc"), length: 10)
         fleet[1].kernel.jobEnded(
@@ -196,7 +195,7 @@ import Testing
 
     @Test func `clients that read get an error when the server is deleted`() throws {
         let (fleet, server, client) = try started()
-        fleet[1].kernel.snapshotWritten(Samples.snapshot(of: server.uid, server.applied), for: server)
+        fleet[1].kernel.simulateSnapshot(Samples.snapshot(of: server.uid, server.applied), of: server)
         fleet.settle()
         let reads = client.ask(.archive(.readSnapshot(server.uid, nil, .file(offset: 0))))
         let waits = client.ask(.archive(.readLog(server.uid, from: 99, timeoutMilliseconds: 60_000)))

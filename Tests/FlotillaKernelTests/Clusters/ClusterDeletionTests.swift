@@ -228,7 +228,11 @@ import Testing
         _ = try delete(fleet, leader)
         let end = try #require(fleet.server("c", on: leader)?.core.endIndex)
         let server = try #require(fleet.server("c", on: leader))
-        #expect(fleet[leader].kernel.lastToFlush(of: server) == end.previous)
+        try #require(server.core.durableIndex == end)
+        fleet[leader].kernel.logs.flush(server, through: end)
+        fleet.settle()
+        let flushes = fleet[leader].jobs.compactMap { if case .flush(let order) = $0.work { order } else { nil } }
+        #expect(flushes.map(\.regions.last?.last) == [end.previous])
         fleet.kill(fleet[leader])
         try fleet.restart(fleet[leader])
         #expect(fleet.server("c", on: leader)?.core.endIndex == end)

@@ -1,5 +1,4 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaStorage
@@ -8,6 +7,7 @@ import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 
 /// Machines that take long to apply entries.
 @Suite struct SlowMachineTests {
@@ -119,7 +119,7 @@ import Testing
         let rig = try ScriptedRig(1)
         let server = try #require(rig.fleet.server("c", on: 1))
         for nanoseconds in Array(repeating: 1_000, count: 10) + [300_000_000] as [UInt64] {
-            server.log.work.isWritingSnapshot = isFrozen && nanoseconds > 1_000
+            if isFrozen, nanoseconds > 1_000 { server.log.work.beginSnapshot() }
             _ = try slowDown(rig, nanoseconds: nanoseconds)
             let number = try submit(1, rig)[0]
             #expect(rig.fleet.run { rig.client(1).results[number] != nil })

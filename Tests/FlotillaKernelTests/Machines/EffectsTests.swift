@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaWire
 import NIOCore
@@ -227,7 +228,12 @@ import Testing
         let file = SnapshotFile(
             directory: SnapshotDirectory(path: "/servers", server: server.uid, cluster: server.creation.clusterID),
             kind: .snapshot, index: index, term: server.core.term, bytes: 100, liveCount: 0)
-        kernel.restoreMachine(of: server, from: file, metadata)
+        let name = SnapshotName(index: index, term: file.term)
+        kernel.simulateTransfer(of: name, from: try rig.uid(rig.leader), to: server, awaiting: nil)
+        kernel.logs.commitIncomingSnapshot(of: server)
+        let commit = try #require(kernel.output.jobs.last)
+        kernel.jobEnded(
+            StorageOutcome(number: commit.number, server: server.uid, result: .success(.committed(file, metadata, []))))
         let job = try #require(kernel.output.jobs.last)
         guard case .restore(_, let take) = job.work else {
             Issue.record("the machine is not made of it")

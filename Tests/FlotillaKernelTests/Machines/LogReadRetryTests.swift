@@ -1,10 +1,10 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A machine or a client reads an entry of the log that is only in a segment, and the file can't be read or is replaced
@@ -30,8 +30,7 @@ import Testing
         rig.fleet.run(milliseconds: 500)
         index = try #require(client.results[said]).index
         entry = try #require(server.table.entry(at: index))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...server.applied))
-        server.log.flushed = server.applied
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...server.applied))
         server.table.release(through: server.applied)
         node.jobs = []
     }
@@ -46,7 +45,7 @@ import Testing
 
     /// Puts another segment in the place of the first one, as a compaction does.
     private func compact() {
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...server.log.flushed, number: 2))
+        server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...server.log.flushed, number: 2))
     }
 
     @Test func `a machine gets an entry although its segment has to be repaired first`() throws {

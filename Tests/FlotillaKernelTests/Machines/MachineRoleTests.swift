@@ -41,8 +41,9 @@ import Testing
         let server = try #require(rig.fleet.server("c", on: other))
         let told = try roles {
             // There is no such snapshot, which the leader says when it is asked for it.
-            rig.fleet[other].kernel.wantSnapshot(
-                server.applied + 10, term: server.core.term, of: server, from: try rig.uid(leader))
+            rig.fleet[other].kernel.logs.receiveOffer(
+                of: SnapshotName(index: server.applied + 10, term: server.core.term), from: try rig.uid(leader),
+                for: server)
             rig.fleet.settle()
         }
         #expect(server.log.incoming == nil)

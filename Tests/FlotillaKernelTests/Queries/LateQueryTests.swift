@@ -17,7 +17,7 @@ import Testing
     }
 
     @Test func `a query is refused at once while its leader reads its state from a snapshot`() throws {
-        server.restore.isMachineMissing = true
+        server.restore.markMachineMissing(afterInstallation: false)
         fleet[1].kernel.markDirty(server)
         let client = fleet.client(of: fleet[1])
         let asked = client.query(server.uid, .consistent)
@@ -27,7 +27,7 @@ import Testing
 
     @Test func `the refusal of a query that waits for entries does not speak of a majority`() throws {
         // As if the machine was being made of another member's snapshot.
-        server.restore.file = Samples.snapshot(of: server.uid, 1)
+        server.restore.begin(from: Samples.snapshot(of: server.uid, 1))
         fleet[1].kernel.markDirty(server)
         let client = fleet.client(of: fleet[1])
         let asked = client.query(server.uid, .consistent)

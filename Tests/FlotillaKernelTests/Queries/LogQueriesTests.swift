@@ -176,7 +176,7 @@ private struct Fickle: StateMachine {
         let entry = server.table.entry(at: 4)
         server.table.release(through: server.applied)
         ask([encoded(KeyValue.Query.get(Self.a))], of: server, client, fleet)
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...4))
+        server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...4))
         endLookUps(of: fleet) { _ in nil }
         #expect(client.rejection(1_000) == nil)
         endLookUps(of: fleet) { _ in entry }

@@ -20,7 +20,7 @@ import Testing
 
         let node = fleet[hurt]
         let server = try #require(fleet.server("c", on: hurt))
-        server.restore.isMachineMissing = true
+        server.restore.markMachineMissing(afterInstallation: false)
         node.kernel.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
         fleet.settle()
         let job = try #require(node.jobs.last { if case .restore = $0.work { true } else { false } })

@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaWire
 import Testing
 
@@ -18,8 +19,9 @@ import Testing
         try fleet.start("c", on: [1])
         server = try #require(fleet.server("c", on: 1))
         client = fleet.client(of: fleet[1])
-        let pending = PendingJob.writeChunk(SnapshotName(index: 1, term: 1))
-        fleet[1].kernel.start(.lookUp([], maxBytes: 1, atLeast: 0), of: server.uid, pending)
+        fleet[1].kernel.logs.receiveOffer(
+            of: SnapshotName(index: 90, term: 1), from: ServerUID(high: 9, low: 9), for: server)
+        fleet[1].kernel.writeSampleChunk(for: server)
         asked = client.ask(.controlServer(server.creation.clusterName, .delete, timeoutMilliseconds: 10_000))
         job = try #require(fleet[1].jobs.last)
         fleet.run(milliseconds: 200)
@@ -27,7 +29,8 @@ import Testing
 
     @Test func `the server is deleted as soon as that is possible`() throws {
         #expect(client.response(asked) == nil && fleet.server("c", on: 1) === server)
-        fleet[1].kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .success(.done)))
+        fleet[1].kernel.jobEnded(
+            StorageOutcome(number: job.number, server: server.uid, result: .success(.progress(.file(offset: 5)))))
         #expect(fleet.run(atMost: 1_000) { client.response(asked) == .done })
         #expect(fleet.server("c", on: 1) == nil)
     }

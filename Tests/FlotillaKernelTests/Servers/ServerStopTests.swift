@@ -1,4 +1,5 @@
 import FlotillaConsensus
+import FlotillaLog
 import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
@@ -147,12 +148,14 @@ import Testing
         let server = try #require(fleet.server("c", on: number))
         let kernel = fleet[number].kernel
         // A job is under way that can't be cancelled.
-        kernel.start(.lookUp([], maxBytes: 1, atLeast: 0), of: server.uid, .writeChunk(SnapshotName(index: 1, term: 1)))
+        kernel.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: ServerUID(high: 9, low: 9), for: server)
+        kernel.writeSampleChunk(for: server)
         let clients = (0..<2).map { _ in fleet.client(of: fleet[number]) }
         let asked = clients.map { $0.ask(.controlServer(cluster, .stop, timeoutMilliseconds: 2_000)) }
         #expect(clients[0].response(asked[0]) == nil && clients[1].response(asked[1]) == nil)
         let job = try #require(fleet[number].jobs.last)
-        kernel.jobEnded(StorageOutcome(number: job.number, server: server.uid, result: .success(.done)))
+        kernel.jobEnded(
+            StorageOutcome(number: job.number, server: server.uid, result: .success(.progress(.file(offset: 5)))))
         fleet.run(milliseconds: 100)
         #expect(clients[0].response(asked[0]) == .done && clients[1].response(asked[1]) == .done)
         #expect(fleet.server("c", on: number) == nil)

@@ -1,10 +1,10 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// The entries that a snapshot needs are read for somebody who receives it. Meanwhile a compaction moves them to a new
@@ -27,17 +27,16 @@ import Testing
         let file = SnapshotFile(
             directory: SnapshotDirectory(path: "/servers", server: source.uid, cluster: .none), kind: .snapshot,
             index: name.index, term: name.term, bytes: 100, liveCount: 1)
-        source.log.snapshots.insert(file)
-        source.log.floor = file
-        _ = source.log.segments.add(Samples.segment(of: source.uid, 1...6))
-        source.log.flushed = 6
+        source.log.addWritten(file)
+        source.log.raiseFloor(to: file)
+        source.log.simulateFlush(of: Samples.segment(of: source.uid, 1...6))
         node.jobs = []
     }
 
     private func compact() {
         var segment = Samples.segment(of: source.uid, 1...6, number: 2)
         segment.kind = .compacted(replaces: 1...1)
-        _ = source.log.segments.add(segment)
+        source.log.simulateCompaction(into: segment)
     }
 
     /// Ends the read of a chunk.
@@ -72,9 +71,7 @@ import Testing
     @Test func `a member does not begin with the snapshot again`() throws {
         let other = try #require(fleet.nodes.first { $0 !== node })
         let server = try #require(other.kernel.hostedServers.first)
-        server.log.incoming = IncomingTransfer(
-            name: name, sender: source.uid, position: .entries(after: .zero), askedAt: fleet.now, progressAt: fleet.now)
-        other.kernel.trackTimeouts(of: server)
+        other.kernel.simulateTransfer(of: name, from: source.uid, to: server, awaiting: .entries(after: .zero))
         fleet.run(milliseconds: 1_100)
         compact()
         #expect(try endRead(with: .gone) == 1)

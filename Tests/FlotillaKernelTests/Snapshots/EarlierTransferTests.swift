@@ -20,15 +20,15 @@ import Testing
         server = try #require(fleet.server("c", on: 1))
         let kernel = fleet[1].kernel
         let sender = ServerUID(high: 9, low: 1)
-        kernel.wantSnapshot(90, term: 1, of: server, from: sender)
+        kernel.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: sender, for: server)
         fleet[1].jobs = []
-        kernel.write(.file(bytes: ByteBuffer(string: "12345"), length: 5), for: server)
+        kernel.writeSampleChunk(for: server)
         fleet.settle()
         job = try #require(fleet[1].jobs.first { if case .writeChunk = $0.work { true } else { false } })
         // A newer snapshot takes its place, and is given up.
-        kernel.wantSnapshot(95, term: 1, of: server, from: sender)
+        kernel.logs.receiveOffer(of: SnapshotName(index: 95, term: 1), from: sender, for: server)
         kernel.abandonTransfer(of: server)
-        kernel.wantSnapshot(90, term: 1, of: server, from: sender)
+        kernel.logs.receiveOffer(of: SnapshotName(index: 90, term: 1), from: sender, for: server)
         #expect(server.log.incoming?.name == SnapshotName(index: 90, term: 1))
     }
 
@@ -38,8 +38,8 @@ import Testing
 
     @Test func `the last chunk of the earlier transfer does not complete the new one`() {
         end(.success(.progress(nil)))
-        #expect(server.log.incoming?.isWhole == false)
-        #expect(server.log.incoming?.position == .file(offset: 0))
+        #expect(server.log.incoming?.isComplete == false)
+        #expect(server.log.incoming?.awaitedChunk == .file(offset: 0))
     }
 
     @Test func `a chunk of the earlier transfer that can't be written does not end the new one`() {

@@ -50,11 +50,8 @@ import Testing
             fleet.settle()
         }
         let name = SnapshotName(index: source.applied, term: source.core.term)
-        server.log.incoming = IncomingTransfer(
-            name: name, sender: source.uid, position: .file(offset: 0), askedAt: kernel.now, progressAt: kernel.now,
-            isWhole: true)
-        kernel.trackTimeouts(of: server)
-        kernel.installIfWhole(server)
+        kernel.simulateTransfer(of: name, from: source.uid, to: server, awaiting: nil)
+        kernel.logs.commitIncomingSnapshot(of: server)
         fleet.settle()
         let metadata = SnapshotMetadata(
             cluster: server.creation.clusterID, index: name.index, term: name.term, time: 1, machineVersion: 0,
@@ -95,6 +92,6 @@ import Testing
         #expect((server.failure == nil) == (fate == .taken))
         #expect(server.applied >= name.index)
         #expect(!server.log.work.isWritingSegments && !server.log.work.isWritingSnapshot)
-        #expect(kernel.closedFiles.count < 12)
+        #expect(kernel.logs.closedFileCount < 12)
     }
 }

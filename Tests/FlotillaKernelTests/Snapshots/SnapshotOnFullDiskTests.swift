@@ -1,10 +1,10 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A node was restarted before one of its servers had removed the files that its newest snapshot makes unnecessary. Now
@@ -24,9 +24,9 @@ import Testing
         for _ in 0..<8 { _ = client.add(1, to: server.uid) }
         // As after a restart.
         let newest = Samples.snapshot(of: server.uid, 5)
-        for file in [Samples.snapshot(of: server.uid, 3), newest] { server.log.snapshots.insert(file) }
-        server.log.floor = newest
-        server.storage.wantsCompaction = true
+        for file in [Samples.snapshot(of: server.uid, 3), newest] { server.log.addWritten(file) }
+        server.log.raiseFloor(to: newest)
+        server.log.compaction.request()
         node.jobs = []
     }
 
@@ -54,12 +54,10 @@ import Testing
 
     @Test(arguments: [false, true])
     func `unneeded files make way for a snapshot that is received`(hasSegments: Bool) throws {
-        if hasSegments { _ = server.log.segments.add(Samples.segment(of: server.uid, 1...5)) }
-        server.log.incoming = IncomingTransfer(
-            name: SnapshotName(index: 20, term: 1), sender: server.uid, position: .file(offset: 0), askedAt: fleet.now,
-            progressAt: fleet.now)
-        node.kernel.trackTimeouts(of: server)
-        node.kernel.write(.file(bytes: ByteBuffer(string: "a part"), length: 1_000), for: server)
+        if hasSegments { server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...5)) }
+        node.kernel.simulateTransfer(
+            of: SnapshotName(index: 20, term: 1), from: server.uid, to: server, awaiting: .file(offset: 0))
+        node.kernel.logs.writeChunk(.file(bytes: ByteBuffer(string: "a part"), length: 1_000), for: server)
         fleet.settle()
         try failForDiskSpace()
         #expect(server.log.incoming == nil)

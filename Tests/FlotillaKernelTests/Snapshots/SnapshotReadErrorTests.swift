@@ -53,7 +53,7 @@ import Testing
             await files.run(milliseconds: 1_000)
         }
         #expect(server.core.lastIndex == fleet.server("c", on: leader)?.core.lastIndex)
-        #expect(fleet[hurt].kernel.closedFiles.count < 12)
+        #expect(fleet[hurt].kernel.logs.closedFileCount < 12)
         #expect(fleet[hurt].kernel.stopServer(of: try ClusterName("c")) == nil)
     }
 

@@ -1,5 +1,4 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Foundation
@@ -8,6 +7,7 @@ import Synchronization
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// Transfers of snapshots with several chunks: slow ones, damaged ones, and ones to a full disk.

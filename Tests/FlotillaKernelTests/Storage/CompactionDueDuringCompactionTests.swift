@@ -1,9 +1,9 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A server takes another snapshot while it still compacts its segments for the last one.
@@ -15,11 +15,10 @@ import Testing
         let server = try #require(fleet.server("c", on: 1))
         let client = fleet.client(of: node)
         while server.applied < 9 { _ = client.add(1, to: server.uid) }
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...server.applied))
-        server.log.flushed = server.applied
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...server.applied))
         node.jobs = []
         for index in [5, 8] as [LogIndex] {
-            server.log.snapshots.insert(Samples.snapshot(of: server.uid, index))
+            server.log.addWritten(Samples.snapshot(of: server.uid, index))
             node.kernel.floorIsDurable(server, index)
             fleet.settle()
         }

@@ -1,9 +1,9 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A server takes a snapshot while it looks for damaged entries in a segment. It can't get them then, because the other
@@ -18,13 +18,12 @@ import Testing
         let client = fleet.client(of: node)
         for _ in 0..<8 { _ = client.add(1, to: server.uid) }
         #expect(server.applied > 8)
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...server.applied))
-        server.log.flushed = server.applied
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...server.applied))
         node.jobs = []
-        #expect(node.kernel.repair(server, segment: 1))
+        #expect(node.kernel.logs.repair(server, segment: 1))
         fleet.settle()
         let search = try #require(node.jobs.first)
-        server.log.snapshots.insert(Samples.snapshot(of: server.uid, 8))
+        server.log.addWritten(Samples.snapshot(of: server.uid, 8))
         node.kernel.floorIsDurable(server, 8)
         fleet.cut(fleet[1], fleet[2])
         fleet.settle()

@@ -1,10 +1,10 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// Each attempt to compact a segment fails, because the segment can't be read.
@@ -29,7 +29,7 @@ import Testing
         // Most entries of the segment are not needed any more, so it is to be rewritten.
         for number in 0..<8 { #expect(await files.put("k\(number)", value)) }
         await files.snapshot(on: 1)
-        #expect(await files.run { fleet[1].kernel.retryCompactionsAt != nil })
+        #expect(await files.run { server.log.compaction.pauseEnd != nil })
         #expect(server.counters.failedReads == 1)
         #expect(fleet[1].events.contains { if case .readFailed = $0 { true } else { false } })
         await files.run(milliseconds: 20_000)

@@ -1,10 +1,10 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A leader keeps the tail of its log before its snapshot, for followers that are slightly behind. An entry there is
@@ -47,7 +47,7 @@ import Testing
         try await files.restart(behind)
         await files.run(milliseconds: 30_000)
         #expect(fleet.server("c", on: hurt)?.uid == uid)
-        #expect(fleet[hurt].kernel.serversInRepair.isEmpty)
+        #expect(fleet[hurt].kernel.logs.repairingServers.isEmpty)
         #expect(await files.get("k", on: behind) == "value 7")
     }
 }

@@ -1,10 +1,10 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 
 /// When a snapshot is near, a flush waits for it. Then only the entries that the snapshot needs are written into
 /// segments.
@@ -70,14 +70,14 @@ import Testing
         let order = try #require(flushes().first)
         #expect(order.snapshot == file && order.regions.isEmpty)
         #expect(order.thinned.last?.last == file.index.previous.previous)
-        #expect(server.storage.filesInUse.contains(file))
+        #expect(server.log.filesInUse.contains(file))
         let job = try #require(fleet[1].jobs.first)
         let last = try #require(order.thinned.last?.last)
         let segment = Samples.segment(of: server.uid, last...last, number: order.number)
         kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
         fleet.settle()
         #expect(server.log.flushed == last)
-        #expect(!server.storage.filesInUse.contains(file) || server.storage.wantsCompaction == false)
+        #expect(!server.log.filesInUse.contains(file) || !server.log.compaction.isDue)
         #expect(server.table.contains(file.index))
     }
 
@@ -91,13 +91,13 @@ import Testing
 
     /// Otherwise the entries that were truncated would be in the log again after a restart.
     @Test func `a log file stays while only it has a record of the truncation of entries in segments`() throws {
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...100), truncatedFrom: 1)
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...100), truncatedFrom: 1)
         func isReleased() -> Bool {
             fleet[1].log.contains { if case .filesReleased = $0 { true } else { false } }
         }
         closeFile(1, with: 9_000)
         _ = try takeSnapshot(live: 0)
-        #expect(server.storage.hasUnwrittenTruncation && !isReleased())
+        #expect(server.log.hasUnwrittenTruncation && !isReleased())
         #expect(server.table.contains(1), "what hides it is still to be written")
         let compaction = try #require(fleet[1].jobs.first)
         fleet[1].jobs = []
@@ -111,7 +111,7 @@ import Testing
         let segment = Samples.segment(of: server.uid, first...server.table.lastIndex, number: order.number)
         kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
         fleet.settle()
-        #expect(first == 1 && !server.storage.hasUnwrittenTruncation && isReleased())
+        #expect(first == 1 && !server.log.hasUnwrittenTruncation && isReleased())
     }
 
     @Test func `the tail that is kept in memory for followers is limited in bytes`() throws {
@@ -130,7 +130,7 @@ import Testing
 
     @Test func `a flush writes all entries while a snapshot is being sent`() throws {
         closeFile(1, with: 9_000)
-        server.storage.mustReleaseSent = true
+        server.log.outgoing.filesWereKept()
         _ = try takeSnapshot(live: 3)
         #expect(flushes().allSatisfy { $0.thinned.isEmpty && $0.snapshot == nil })
     }

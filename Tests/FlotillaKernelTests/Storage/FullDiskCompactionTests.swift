@@ -1,10 +1,10 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A compaction had to wait for a flush, which failed because the disk was full.
@@ -21,11 +21,11 @@ import Testing
         #expect(await files.run { server.log.flushed == server.core.lastIndex })
         let old = try #require(files.names(of: server.uid, on: 1).first { $0.hasSuffix(".seg") })
         #expect(await files.put("k", "new"))
-        server.log.work.isWritingSegments = true
+        server.log.work.begin(.flush)
         await files.snapshot(on: 1)
-        #expect(await files.run { server.storage.wantsCompaction })
-        server.log.work.isWritingSegments = false
-        fleet[1].kernel.logs.nextWriteRetry = fleet.now
+        #expect(await files.run { server.log.compaction.isDue })
+        server.log.work.end(.flush)
+        fleet[1].kernel.logs.retries.writeFailed(at: fleet.now)
         #expect(await files.run { !files.names(of: server.uid, on: 1).contains(old) })
     }
 }

@@ -1,9 +1,9 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A segment is gone with an entry that the snapshot of a follower needs. The leader can't send the entry for long, and
@@ -40,9 +40,8 @@ import Testing
 
     @Test func `the next start keeps the entry that the leader has sent`() throws {
         try #require(server.applied >= 9)
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 4...6))
-        server.log.flushed = 6
-        server.log.floor = Samples.snapshot(of: server.uid, 6)
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 4...6))
+        server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 6))
         #expect(node.kernel.logs.fillGaps(of: server))
         fleet.settle()
         let search = try nextJob()
@@ -57,9 +56,9 @@ import Testing
             return
         }
         end(flush, with: .flushed([Samples.segment(of: server.uid, 7...9, number: flushOrder.number)]))
-        server.log.floor = Samples.snapshot(of: server.uid, 9)
-        server.log.wantsCompaction = true
-        node.kernel.compactIfDue(server)
+        server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 9))
+        server.log.compaction.request()
+        node.kernel.logs.compactSegmentsIfDue(of: server)
         fleet.settle()
         let compaction = try nextJob()
         guard case .compact(let compactionOrder) = compaction.work else {

@@ -1,5 +1,4 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachines
 import FlotillaStorage
 import FlotillaWire
@@ -7,6 +6,7 @@ import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 
 /// Full log files are released when their entries are in segments.
 @Suite struct LogFileFlushTests {
@@ -77,7 +77,7 @@ import Testing
             kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
             fleet.settle()
         }
-        #expect(kernel.closedFiles.count == 4)
+        #expect(kernel.logs.closedFileCount == 4)
         #expect(busy.log.work.isWritingSegments == isFlushed)
     }
 
@@ -98,7 +98,7 @@ import Testing
             if case .entries(let entries) = record { count + Int(entries.count) } else { count }
         }
         #expect(rewritten == (leaves ? Int(server.core.lastIndex.rawValue) : 0))
-        #expect(kernel.closedFiles.count == (leaves ? 0 : 1))
+        #expect(kernel.logs.closedFileCount == (leaves ? 0 : 1))
     }
 
     /// Six servers write a command into each of 18 files. Returns after which files each was flushed.
@@ -131,7 +131,7 @@ import Testing
                     StorageOutcome(number: job.number, server: job.server, result: .success(.flushed([segment]))))
                 fleet.settle()
             }
-            #expect(kernel.closedFiles.count <= 6)
+            #expect(kernel.logs.closedFileCount <= 6)
         }
         return flushes
     }

@@ -1,11 +1,11 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import Synchronization
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// Log files that no server needs are released, also while the log waits for a file.
@@ -59,7 +59,7 @@ import Testing
         fleet.kill(fleet[1])
         let share = WALFileContents.Share(server: server.uid, last: last + 300, bytes: 100)
         try fleet.restart(fleet[1], closedFiles: [WALFileContents(sequence: 1, shares: [share])])
-        #expect(fleet[1].kernel.closedFiles.files.first?.share(of: server.uid)?.last == last)
+        #expect(fleet[1].kernel.logs.closedFiles.files.first?.share(of: server.uid)?.last == last)
     }
 
     /// The entries that take the places of the truncated ones can't be flushed: they wait for a log file.

@@ -1,9 +1,9 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// Every second compaction also rewrites the segments with few live entries. Without that, a cluster that overwrites
@@ -11,6 +11,7 @@ import Testing
 @Suite struct MajorCompactionTests {
     private let fleet: KernelFleet
     private let server: HostedServer
+    private let floor: SnapshotFile
 
     /// The snapshot needs an entry of the log.
     init() throws {
@@ -19,10 +20,11 @@ import Testing
         fleet = try KernelFleet(1, configuration: configuration)
         try fleet.start("c", on: [1])
         server = try #require(fleet.server("c", on: 1))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9))
-        server.log.floor = SnapshotFile(
+        server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...9))
+        floor = SnapshotFile(
             directory: SnapshotDirectory(path: "/servers", server: server.uid, cluster: .none), kind: .snapshot,
             index: 9, term: 1, bytes: 100, liveCount: 1)
+        server.log.raiseFloor(to: floor)
         fleet[1].jobs = []
     }
 
@@ -30,8 +32,8 @@ import Testing
     ///
     /// - Returns: whether it was to rewrite segments.
     private func compact(failure: StorageError? = nil) throws -> Bool {
-        server.storage.wantsCompaction = true
-        fleet[1].kernel.compactIfDue(server)
+        server.log.compaction.request()
+        fleet[1].kernel.logs.compactSegmentsIfDue(of: server)
         fleet.settle()
         return try endCompaction(failure: failure)
     }
@@ -54,7 +56,7 @@ import Testing
     @Test func `segments are rewritten while a client reads the snapshot`() throws {
         #expect(try !compact())
         let link = try #require(fleet.client(of: fleet[1]).link)
-        server.storage.archiveReads[link] = OutgoingTransfer(at: fleet.now, file: server.log.floor)
+        server.log.clients.beginRead(of: floor, by: link.rawValue, awaitsFlush: false, at: fleet.now)
         fleet[1].kernel.trackTimeouts(of: server)
         #expect(try compact())
     }
@@ -72,10 +74,8 @@ import Testing
     @Test(arguments: [false, true])
     func `segments are rewritten though a member waits for a flush that has found no room`(isOlder: Bool) throws {
         #expect(try !compact())
-        let offered = isOlder ? Samples.snapshot(of: server.uid, 5) : server.log.floor
-        var transfer = OutgoingTransfer(at: fleet.now, file: offered)
-        transfer.awaitsFlush = true
-        server.log.outgoing[ServerUID(high: 9, low: 9)] = transfer
+        let offered = isOlder ? Samples.snapshot(of: server.uid, 5) : floor
+        server.log.outgoing[ServerUID(high: 9, low: 9)] = OutgoingTransfer(.awaitingFlush(offered), at: fleet.now)
         fleet[1].kernel.trackTimeouts(of: server)
         fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
         fleet.settle()
@@ -90,8 +90,8 @@ import Testing
     /// Nothing of the server is flushed during a compaction. Meanwhile its entries fill the memory of the node.
     @Test func `a flush can start before a long compaction continues`() throws {
         #expect(try !compact())
-        server.storage.wantsCompaction = true
-        fleet[1].kernel.compactIfDue(server)
+        server.log.compaction.request()
+        fleet[1].kernel.logs.compactSegmentsIfDue(of: server)
         fleet.settle()
         let first = try #require(fleet[1].jobs.first)
         fleet[1].jobs = []

@@ -1,11 +1,11 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A leader without connections has written commands that no other member has. Its log is full and waits for a file.
@@ -49,7 +49,7 @@ import Testing
         await files.run(milliseconds: 60_000)
         #expect(
             releases(node) == [2],
-            "a minute later the log still waits: flushed \(server.log.flushed), last \(server.core.lastIndex), durable \(server.core.durableIndex), open cut \(server.storage.hasUnwrittenTruncation), was \(last)"
+            "a minute later the log still waits: flushed \(server.log.flushed), last \(server.core.lastIndex), durable \(server.core.durableIndex), open cut \(server.log.hasUnwrittenTruncation), was \(last)"
         )
     }
 

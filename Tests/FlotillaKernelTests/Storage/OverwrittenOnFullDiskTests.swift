@@ -1,5 +1,4 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachines
 import FlotillaWire
 import NIOCore
@@ -7,6 +6,7 @@ import Synchronization
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A disk is full, so the log is full too and waits for a file. Meanwhile another leader overwrites entries that only
@@ -54,7 +54,7 @@ import Testing
         await files.run(milliseconds: 60_000)
         #expect(
             releases(node) == [2],
-            "a minute after there is room the log still waits: flushed \(server.log.flushed), last \(server.core.lastIndex), durable \(server.core.durableIndex), open cut \(server.storage.hasUnwrittenTruncation), was \(last), failure \(String(describing: node.failure))"
+            "a minute after there is room the log still waits: flushed \(server.log.flushed), last \(server.core.lastIndex), durable \(server.core.durableIndex), open cut \(server.log.hasUnwrittenTruncation), was \(last), failure \(String(describing: node.failure))"
         )
     }
 

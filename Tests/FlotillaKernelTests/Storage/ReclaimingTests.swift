@@ -1,5 +1,4 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
@@ -7,6 +6,7 @@ import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// Servers give back the space of dead data without being asked.
@@ -45,7 +45,7 @@ import Testing
         #expect(await files.run { servers.allSatisfy { $0.log.storedBytes < 3 * 41_000 } })
         for node in 1...3 { #expect(await files.get("k1", on: node) == Self.value) }
         await files.run(milliseconds: 5_000)
-        #expect(servers.allSatisfy { $0.storage.round == nil }, "nothing is left to do")
+        #expect(servers.allSatisfy { !$0.log.reclaiming.isInRound }, "nothing is left to do")
     }
 
     @Test func `an idle server gives back the space of its checkpoints`() async throws {
@@ -105,7 +105,7 @@ import Testing
         let files = try await started()
         let server = try #require(files.fleet.server("c", on: 1))
         #expect(await files.put("k", Self.value))
-        #expect(await files.run { server.storage.round != nil })
+        #expect(await files.run { server.log.reclaiming.isInRound })
         let before = server.applied
         for _ in 0..<10 { #expect(await files.put("k", Self.value)) }
         #expect(await files.run { server.log.floor?.index == server.applied })
@@ -119,8 +119,8 @@ import Testing
         let large = SnapshotFile(
             directory: server.log.snapshots.directory, kind: .snapshot, index: 1, term: 1, bytes: 1 << 20,
             liveCount: 0)
-        server.log.snapshots.insert(large)
-        server.log.floor = large
+        server.log.addWritten(large)
+        server.log.raiseFloor(to: large)
         _ = files.fleet.client(of: files.fleet[1]).add(1, to: server.uid)
         #expect(await files.run { server.log.floor?.index == server.applied })
     }

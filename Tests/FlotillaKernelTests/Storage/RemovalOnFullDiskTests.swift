@@ -1,9 +1,9 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// Some file systems need room to remove a file. The disk is full when a server removes files that it does not need any
@@ -27,14 +27,14 @@ import Testing
         fleet[1].jobs = []
         if areSnapshots {
             let newest = Samples.snapshot(of: server.uid, 9)
-            for file in [Samples.snapshot(of: server.uid, 5), newest] { server.log.snapshots.insert(file) }
-            server.log.floor = newest
-            kernel.removeObsoleteSnapshots(of: server)
+            for file in [Samples.snapshot(of: server.uid, 5), newest] { server.log.addWritten(file) }
+            server.log.raiseFloor(to: newest)
+            kernel.logs.removeObsoleteSnapshots(of: server)
         } else {
             var outcome = CompactionOutcome()
             outcome.needless = [1]
-            server.log.work.isWritingSegments = true
-            kernel.compacted(outcome, for: server)
+            server.log.work.begin(.compaction)
+            kernel.logs.compactionEnded(outcome, for: server)
         }
         fleet.settle()
         for _ in 0..<3 {

@@ -20,13 +20,12 @@ import Testing
         fleet.run(milliseconds: 200)
         let node = fleet[leader % 3 + 1]
         let server = try #require(fleet.server("c", on: leader % 3 + 1))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
-        server.log.flushed = 6
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...6))
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         var snapshots = 0
         for _ in 0..<400 where !server.isDeleted {
-            _ = node.kernel.repair(server, segment: 1)
+            node.kernel.logs.repair(server, segment: 1)
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {
                 while !other.jobs.isEmpty {

@@ -21,8 +21,7 @@ import Testing
         fleet.run(milliseconds: 200)
         node = fleet[leader % 3 + 1]
         server = try #require(fleet.server("c", on: leader % 3 + 1))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
-        server.log.flushed = 6
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...6))
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
     }
@@ -50,9 +49,8 @@ import Testing
     @Test func `the repair of another segment gets its turn`() throws {
         _ = try fleet.add(1, at: leader)
         _ = keepReading(seconds: 1)
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 7...7, number: 2))
-        server.log.flushed = 7
-        #expect(node.kernel.repair(server, segment: 2))
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 7...7, number: 2))
+        #expect(node.kernel.logs.repair(server, segment: 2))
         _ = keepReading(seconds: 15)
         #expect(node.events.contains { if case .repairBegan(_, segment: 2) = $0 { true } else { false } })
     }
@@ -63,7 +61,7 @@ import Testing
     private func keepReading(seconds: Int = 40) -> Int {
         var snapshots = 0
         for _ in 0..<10 * seconds where !server.isDeleted {
-            _ = node.kernel.repair(server, segment: 1)
+            node.kernel.logs.repair(server, segment: 1)
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {
                 while !other.jobs.isEmpty {

@@ -1,9 +1,9 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A segment covers the index of a missing value that no member has any more. While one member can't be asked, another
@@ -21,18 +21,17 @@ import Testing
         let node = fleet[leader % 3 + 1]
         let third = fleet[(leader + 1) % 3 + 1]
         let server = try #require(fleet.server("c", on: leader % 3 + 1))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...3))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
-        server.log.flushed = 6
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...3))
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 4...6, number: 2))
         // A snapshot would not help: the value is live, or the last snapshot has all that was applied.
         server.suspendSnapshots()
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         if givesWay { fleet.cut(node, third) }
-        #expect(node.kernel.repair(server, segment: 1, isForGap: true))
+        #expect(node.kernel.logs.startRepair(RepairTarget(segment: 1, isForGap: true), of: server))
         run(fleet, 5)
         if givesWay {
-            #expect(node.kernel.repair(server, segment: 2))
+            #expect(node.kernel.logs.repair(server, segment: 2))
             run(fleet, 30)
             fleet.heal()
         }

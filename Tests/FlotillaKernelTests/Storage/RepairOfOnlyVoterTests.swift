@@ -20,8 +20,7 @@ import Testing
         client = fleet.client(of: fleet[1])
         #expect(client.add(1, 2, 3, 4, 5, to: server.uid).count == 5)
         fleet.run(milliseconds: 200)
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
-        server.log.flushed = 6
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...6))
         server.table.release(through: 6)
         for node in fleet.nodes { node.jobs = [] }
         _ = try fleet[1].kernel.addMember(

@@ -1,9 +1,9 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A follower has two damaged segments. No member has the missing entry of the first. The leader has that of the
@@ -23,9 +23,8 @@ import Testing
         let third = damaged % 3 + 1
         let node = fleet[damaged]
         let server = try #require(fleet.server("c", on: damaged))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...3))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
-        server.log.flushed = 6
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...3))
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 4...6, number: 2))
         server.suspendSnapshots()
         for number in 1...3 {
             let other = try #require(fleet.server("c", on: number))
@@ -36,7 +35,7 @@ import Testing
         var isSecondMadeGood = false
         var nobodySince: Instant?
         for _ in 0..<900 where !isSecondMadeGood && !server.isDeleted {
-            for number in 1...2 as ClosedRange<UInt64> { _ = node.kernel.repair(server, segment: number) }
+            for number in 1...2 as ClosedRange<UInt64> { node.kernel.logs.repair(server, segment: number) }
             fleet.run(milliseconds: 100)
             for other in fleet.nodes where other.isRunning {
                 while !other.jobs.isEmpty {
@@ -47,12 +46,12 @@ import Testing
                     answer(job, on: other)
                 }
             }
-            nobodySince = server.log.repair?.nobodySince ?? nobodySince
+            nobodySince = server.log.repair?.unavailable?.since ?? nobodySince
             if nobodySince != nil, fleet[third].isRunning { fleet.kill(fleet[third]) }
         }
         #expect(
             isSecondMadeGood,
-            "90 s later the leader was not asked for segment 2; nobodySince \(String(describing: server.log.repair?.nobodySince)), now \(fleet.now), wants \(String(describing: server.storage.nextRepair))"
+            "90 s later the leader was not asked for segment 2; nobodySince \(String(describing: server.log.repair?.unavailable?.since)), now \(fleet.now), wants \(String(describing: server.log.repairBacklog.waiting))"
         )
     }
 
@@ -61,6 +60,7 @@ import Testing
             switch job.work {
             case .examine(let order): .examined([order.slice.range.lowerBound])
             case .lookUp(let wanted, _, _): .lookedUp(wanted.map { _ in nil })
+            case .repair: .repaired(nil)
             default: .done
             }
         node.kernel.jobEnded(StorageOutcome(number: job.number, server: job.server, result: .success(value)))

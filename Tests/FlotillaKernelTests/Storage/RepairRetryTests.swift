@@ -1,10 +1,10 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// A follower lacks an entry. One of the other members is down, and the disk of the leader refuses to read the entry
@@ -26,12 +26,11 @@ import Testing
         fleet.kill(fleet[(leader + 1) % 3 + 1])
         for node in fleet.nodes { node.jobs = [] }
         if isGone {
-            server.log.floor = Samples.snapshot(of: server.uid, 6)
+            server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 6))
             #expect(node.kernel.logs.fillGaps(of: server))
         } else {
-            _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
-            server.log.flushed = 6
-            #expect(node.kernel.repair(server, segment: 1))
+            server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...6))
+            #expect(node.kernel.logs.repair(server, segment: 1))
         }
 
         let readableFrom = fleet.now + .milliseconds(500)

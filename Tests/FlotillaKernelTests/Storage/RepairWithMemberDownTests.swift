@@ -46,7 +46,7 @@ import Testing
             let share = WALFileContents.Share(server: server.uid, last: server.core.durableIndex, bytes: 100_000)
             fleet[hurt].kernel.logs.logFilesClosed([WALFileContents(sequence: sequence, shares: [share])])
             await files.run(milliseconds: 1_000)
-            waiting = fleet[hurt].kernel.closedFiles.count
+            waiting = fleet[hurt].kernel.logs.closedFileCount
         }
         #expect(waiting < 12)
     }

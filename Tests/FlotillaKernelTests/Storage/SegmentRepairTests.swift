@@ -1,10 +1,10 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaWire
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
 
 /// Damaged entries of a segment are fetched from the other members.
@@ -29,8 +29,7 @@ import Testing
         let server = try #require(fleet.server("c", on: follower))
         self.server = server
         #expect(server.core.commitIndex >= 6)
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...6))
-        server.log.flushed = 6
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...6))
         for node in fleet.nodes { node.jobs = [] }
     }
 
@@ -45,7 +44,7 @@ import Testing
         let damage = Damage(
             file: "/servers/x/0000000000000001.seg", offset: 4_096, kind: .entryBody, server: server.uid, entries: 3...3
         )
-        #expect(node.kernel.repair(server, StorageError(.corrupt, "entry 3 is damaged", damages: [damage])))
+        #expect(node.kernel.logs.repair(server, after: StorageError(.corrupt, "entry 3 is damaged", damages: [damage])))
         fleet.settle()
         guard case .examine(let order)? = node.jobs.first?.work else {
             Issue.record("nothing is examined")
@@ -87,11 +86,12 @@ import Testing
     @Test(arguments: [false, true])
     func `a repair that waits for a snapshot begins when the transfer ends`(isFailure: Bool) throws {
         let kernel = node.kernel
-        kernel.wantSnapshot(90, term: server.core.term, of: server, from: ServerUID(high: 9, low: 1))
-        #expect(kernel.repair(server, segment: try #require(server.log.segments.segments.first).number))
+        kernel.logs.receiveOffer(
+            of: SnapshotName(index: 90, term: server.core.term), from: ServerUID(high: 9, low: 1), for: server)
+        #expect(kernel.logs.repair(server, segment: try #require(server.log.segments.segments.first).number))
         #expect(server.log.repair == nil)
         if isFailure {
-            kernel.write(.file(bytes: ByteBuffer(string: "12345"), length: 5), for: server)
+            kernel.writeSampleChunk(for: server)
             fleet.settle()
             try end(on: node, with: .failure(StorageError(.corrupt, "a damaged chunk")))
         } else {
@@ -125,7 +125,7 @@ import Testing
             let other = try #require(fleet.server("c", on: number))
             guard other !== server else { continue }
             other.table.release(through: other.applied)
-            _ = other.log.segments.add(Samples.segment(of: other.uid, 1...6))
+            other.log.simulateCompaction(into: Samples.segment(of: other.uid, 1...6))
         }
         try damage()
         try end(on: node, with: .success(.examined([3])))
@@ -178,7 +178,7 @@ import Testing
             #expect(second > 5 || !server.isDeleted, "not at once: somebody may have it in a moment")
             fleet.run(milliseconds: 1_000)
         }
-        #expect(server.isDeleted && node.kernel.serversInRepair.isEmpty)
+        #expect(server.isDeleted && node.kernel.logs.repairingServers.isEmpty)
         #expect(!node.log.contains { if case .serverLost = $0 { true } else { false } }, "it votes until it is removed")
         #expect(node.events.contains { if case .serverDamaged(server.creation.id, _) = $0 { true } else { false } })
         let leader = try #require(fleet.leader(of: "c"))
@@ -200,8 +200,8 @@ import Testing
     }
 
     @Test func `entries that are not committed are not repaired`() throws {
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 7...99, number: 2))
-        #expect(node.kernel.repair(server, segment: 2))
+        server.log.simulateCompaction(into: Samples.segment(of: server.uid, 7...99, number: 2))
+        #expect(node.kernel.logs.repair(server, segment: 2))
         fleet.settle()
         #expect(node.jobs.isEmpty && server.log.repair == nil)
     }

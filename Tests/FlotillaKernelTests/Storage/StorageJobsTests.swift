@@ -1,31 +1,12 @@
 import FlotillaConsensus
-import FlotillaLog
 import FlotillaMachine
 import FlotillaWire
 import NIOCore
 import Testing
 
 @testable import FlotillaKernel
+@testable import FlotillaLog
 @testable import FlotillaStorage
-
-enum Samples {
-    /// A segment with consecutive entries. There is no file.
-    static func segment(of uid: ServerUID, _ range: ClosedRange<LogIndex>, number: UInt64 = 1) -> Segment {
-        let count = range.upperBound - range.lowerBound + 1
-        return Segment(
-            uid: uid, number: number, kind: .flushed, salt: 1, first: range.lowerBound, last: range.upperBound,
-            count: count, entryBytes: count * 100, fileBytes: 4_096, hiding: Segment.Hiding(from: range.lowerBound),
-            termRuns: [Segment.TermRun(first: range.lowerBound, term: 1)], configurations: [], lastTime: 0,
-            isReadable: true)
-    }
-
-    /// A snapshot. There is no file.
-    static func snapshot(of uid: ServerUID, _ index: LogIndex, term: Term = 1) -> SnapshotFile {
-        SnapshotFile(
-            directory: SnapshotDirectory(path: "/servers", server: uid, cluster: .none), kind: .snapshot,
-            index: index, term: term, bytes: 100, liveCount: 0)
-    }
-}
 
 /// What the kernel does when storage jobs end or fail.
 @Suite struct StorageJobsTests {
@@ -48,7 +29,7 @@ enum Samples {
 
     @Test func `reading a snapshot is retried if the disk refuses it`() throws {
         let (fleet, server, client) = try started()
-        server.restore.isMachineMissing = true
+        server.restore.markMachineMissing(afterInstallation: false)
         fleet[1].kernel.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
         fleet.settle()
         for round in 0..<3 {
@@ -67,9 +48,8 @@ enum Samples {
 
     @Test func `reading entries is retried if the disk refuses it, but not if they are damaged`() throws {
         let (fleet, server, _) = try started()
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9))
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...9))
         server.table.reset(after: 9)
-        server.log.flushed = 9
         server.applied = .zero
         fleet[1].kernel.readForReplay(of: server, through: 9)
         fleet.settle()
@@ -82,7 +62,7 @@ enum Samples {
         fleet.settle()
         #expect(fleet[1].jobs.count == 1)
         // Another segment has the entry by now.
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9, number: 2))
+        server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...9, number: 2))
         try end(fleet, with: .failure(StorageError(.gone, "segment 1 is gone")))
         #expect(server.failure == nil)
         fleet[1].kernel.readForReplay(of: server, through: 9)
@@ -119,8 +99,8 @@ enum Samples {
         _ = client.add(5, 6, to: server.uid)
         let name = server.creation.clusterName
         // The snapshot covers the first entries. The others are in memory, and committed.
-        server.log.floor = Samples.snapshot(of: server.uid, 2)
-        server.log.snapshots.insert(Samples.snapshot(of: server.uid, 2))
+        server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 2))
+        server.log.addWritten(Samples.snapshot(of: server.uid, 2))
         #expect(fleet[1].kernel.stopServer(of: name) == nil)
         #expect(fleet[1].kernel.startServer(of: name) == nil)
         fleet.settle()
@@ -137,6 +117,7 @@ enum Samples {
 
     @Test func `a read that fails after its server was stopped does not end the node`() throws {
         let (fleet, server, _) = try started()
+        server.segmentReads.beginFetch(in: server.core.logEpoch)
         fleet[1].kernel.start(
             .lookUp([], maxBytes: 1, atLeast: 0), of: server.uid, .fetch(SegmentedEntry(index: 1, segment: nil)))
         fleet.settle()
@@ -159,6 +140,7 @@ enum Samples {
 
     @Test func `the outcome of a read is ignored if its server was stopped meanwhile`() throws {
         let (fleet, server, _) = try started()
+        server.segmentReads.beginReplay()
         fleet[1].kernel.start(
             .lookUp([], maxBytes: 1, atLeast: 0), of: server.uid, .replay(SegmentedEntry(index: 1, segment: nil)))
         fleet.settle()
@@ -173,11 +155,11 @@ enum Samples {
     /// A query that finds its segment removed then looks its entry up again. Otherwise it would fail.
     @Test func `the files of segments are removed after the set of segments has changed`() throws {
         let (fleet, server, _) = try started()
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 10...19, number: 2))
-        server.log.floor = Samples.snapshot(of: server.uid, 9)
-        server.storage.wantsCompaction = true
-        fleet[1].kernel.compactIfDue(server)
+        server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...9))
+        server.log.simulateCompaction(into: Samples.segment(of: server.uid, 10...19, number: 2))
+        server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 9))
+        server.log.compaction.request()
+        fleet[1].kernel.logs.compactSegmentsIfDue(of: server)
         fleet.settle()
         var outcome = CompactionOutcome()
         outcome.needless = [1]
@@ -194,11 +176,11 @@ enum Samples {
 
     @Test func `a compaction is retried after a full disk or a read error`() throws {
         let (fleet, server, _) = try started()
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...9))
-        server.log.floor = Samples.snapshot(of: server.uid, 9)
-        server.storage.wantsCompaction = true
+        server.log.simulateCompaction(into: Samples.segment(of: server.uid, 1...9))
+        server.log.raiseFloor(to: Samples.snapshot(of: server.uid, 9))
+        server.log.compaction.request()
         for errno in [28, 5] as [Int32] {
-            fleet[1].kernel.compactIfDue(server)
+            fleet[1].kernel.logs.compactSegmentsIfDue(of: server)
             fleet.settle()
             let operation = errno == 28 ? "write" : "read"
             let error = StorageError(FileSystemError(operation: operation, path: "/servers/a", errno: errno))
@@ -206,7 +188,7 @@ enum Samples {
             #expect(fleet[1].jobs.isEmpty && fleet[1].kernel.output.failure == nil)
             fleet.run(milliseconds: 1_100)
             #expect(fleet[1].jobs.count == 1, "after a second")
-            server.storage.wantsCompaction = true
+            server.log.compaction.request()
             try end(fleet, with: .success(.compacted(CompactionOutcome())))
         }
         #expect(fleet[1].jobs.count == 1, "the one that became due meanwhile")
@@ -221,10 +203,10 @@ enum Samples {
         let (fleet, server, _) = try started()
         let old = Samples.snapshot(of: server.uid, 5)
         let new = Samples.snapshot(of: server.uid, 9)
-        server.log.snapshots.insert(old)
-        server.log.outgoing[ServerUID(high: 9, low: 9)] = OutgoingTransfer(at: fleet[1].kernel.now, file: old)
+        server.log.addWritten(old)
+        server.log.outgoing[ServerUID(high: 9, low: 9)] = OutgoingTransfer(.offered(old), at: fleet[1].kernel.now)
         fleet[1].kernel.trackTimeouts(of: server)
-        fleet[1].kernel.snapshotWritten(new, for: server)
+        fleet[1].kernel.simulateSnapshot(new, of: server)
         fleet.settle()
         fleet[1].kernel.floorIsDurable(server, 9)
         fleet.settle()
@@ -269,7 +251,7 @@ enum Samples {
 
     @Test func `no snapshot is taken if nothing was applied since the last one`() throws {
         let (fleet, server, client) = try started()
-        server.log.floor = Samples.snapshot(of: server.uid, server.applied)
+        server.log.raiseFloor(to: Samples.snapshot(of: server.uid, server.applied))
         #expect(client.response(client.ask(.takeSnapshot(server.uid, timeoutMilliseconds: 5_000))) == .done)
         #expect(fleet[1].jobs.isEmpty)
     }
@@ -280,11 +262,8 @@ enum Samples {
         #expect(client.number(client.add(3, to: server.uid)[0]) == 3)
         let kernel = fleet[1].kernel
         let name = SnapshotName(index: 9, term: 1)
-        server.log.incoming = IncomingTransfer(
-            name: name, sender: server.uid, position: .file(offset: 0), askedAt: kernel.now, progressAt: kernel.now,
-            isWhole: true)
-        kernel.trackTimeouts(of: server)
-        kernel.installIfWhole(server)
+        kernel.simulateTransfer(of: name, from: server.uid, to: server, awaiting: nil)
+        kernel.logs.commitIncomingSnapshot(of: server)
         fleet.settle()
         let metadata = SnapshotMetadata(
             cluster: server.creation.clusterID, index: 9, term: 1, time: 1, machineVersion: 0,
@@ -309,19 +288,22 @@ enum Samples {
         let kernel = fleet[1].kernel
         let name = SnapshotName(index: 9, term: 1)
         let (first, second) = (ServerUID(high: 9, low: 1), ServerUID(high: 9, low: 2))
-        server.log.incoming = IncomingTransfer(
-            name: name, sender: first, position: .file(offset: 100), askedAt: kernel.now, progressAt: kernel.now,
-            isWriting: isWriting)
-        kernel.wantSnapshot(9, term: 1, of: server, from: first)
-        #expect(server.log.incoming?.position == .file(offset: 100), "the same sender only repeats itself")
-        kernel.wantSnapshot(9, term: 1, of: server, from: second)
+        kernel.simulateTransfer(of: name, from: first, to: server, awaiting: .file(offset: 100))
+        if isWriting { kernel.writeSampleChunk(for: server) }
+        fleet.settle()
+        kernel.logs.receiveOffer(of: name, from: first, for: server)
+        let phase: IncomingTransfer.Phase =
+            isWriting ? .writingChunk(restarts: false) : .awaitingChunk(.file(offset: 100))
+        #expect(server.log.incoming?.phase == phase, "the same sender only repeats itself")
+        kernel.logs.receiveOffer(of: name, from: second, for: server)
         #expect(server.log.incoming?.sender == second)
         // The chunk of the first sender that was being written may even have been its last.
-        if isWriting { kernel.chunkWritten(of: name, next: nil, for: server) }
-        #expect(server.log.incoming?.position == .file(offset: 0))
-        #expect(server.log.incoming?.isWhole == false && server.log.incoming?.isWriting == false)
-        kernel.chunkWritten(of: name, next: nil, for: server)
-        #expect(server.log.incoming?.isWhole == true)
+        if isWriting { try end(fleet, with: .success(.progress(nil))) }
+        #expect(server.log.incoming?.phase == .awaitingChunk(.file(offset: 0)))
+        kernel.writeSampleChunk(for: server)
+        fleet.settle()
+        try end(fleet, with: .success(.progress(nil)))
+        #expect(server.log.incoming?.isComplete == true)
     }
 
     @Test(arguments: [true, false])
@@ -357,11 +339,8 @@ enum Samples {
             return
         }
         let own = server.applied
-        server.log.incoming = IncomingTransfer(
-            name: SnapshotName(index: 9, term: 1), sender: server.uid, position: .file(offset: 0), askedAt: kernel.now,
-            progressAt: kernel.now, isWhole: true)
-        kernel.trackTimeouts(of: server)
-        kernel.installIfWhole(server)
+        kernel.simulateTransfer(of: SnapshotName(index: 9, term: 1), from: server.uid, to: server, awaiting: nil)
+        kernel.logs.commitIncomingSnapshot(of: server)
         fleet.settle()
         #expect(fleet[1].jobs.count == 1, "not beside the other")
         try end(fleet, with: .success(.snapshot(Samples.snapshot(of: server.uid, own))))
@@ -384,8 +363,8 @@ enum Samples {
         let leader = try #require(fleet.leader(of: "c"))
         let sender = try #require(fleet.server("c", on: leader))
         let receiver = try #require(fleet.server("c", on: 3 - leader))
-        sender.log.snapshots.insert(Samples.snapshot(of: sender.uid, 9))
-        fleet[3 - leader].kernel.wantSnapshot(9, term: 1, of: receiver, from: sender.uid)
+        sender.log.addWritten(Samples.snapshot(of: sender.uid, 9))
+        fleet[3 - leader].kernel.logs.receiveOffer(of: SnapshotName(index: 9, term: 1), from: sender.uid, for: receiver)
         fleet.settle()
         // The sender's read never ends, and no second read of the same chunk is started.
         func asked() -> Int { fleet[3 - leader].sentToPeers.count { $0 == .snapshotRequest } }
@@ -399,8 +378,8 @@ enum Samples {
         fleet.run(milliseconds: 30_000)
         #expect(receiver.log.incoming == nil)
         // When the snapshot is offered again, the transfer begins with the first chunk.
-        fleet[3 - leader].kernel.wantSnapshot(9, term: 1, of: receiver, from: sender.uid)
-        #expect(receiver.log.incoming?.position == .file(offset: 0))
+        fleet[3 - leader].kernel.logs.receiveOffer(of: SnapshotName(index: 9, term: 1), from: sender.uid, for: receiver)
+        #expect(receiver.log.incoming?.awaitedChunk == .file(offset: 0))
     }
 
     @Test func `the tail that is kept for followers is limited in bytes`() throws {
@@ -412,11 +391,10 @@ enum Samples {
         let client = fleet.client(of: fleet[1])
         while server.applied < 9 { _ = client.add(1, to: server.uid) }
         let last = server.applied
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...5))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 6...last, number: 2))
-        server.log.flushed = last
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...5))
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 6...last, number: 2))
         let file = Samples.snapshot(of: server.uid, last)
-        server.log.snapshots.insert(file)
+        server.log.addWritten(file)
         fleet[1].kernel.floorIsDurable(server, last)
         #expect(server.core.logTerms.baseIndex == 5, "of 900 bytes the older segment is too much")
     }
@@ -429,11 +407,13 @@ enum Samples {
         let first = try #require(fleet.server("a", on: 1))
         let second = try #require(fleet.server("b", on: 1))
         for server in [first, second] {
-            fleet[1].kernel.wantSnapshot(9, term: 1, of: server, from: ServerUID(high: 9, low: 9))
+            fleet[1].kernel.logs.receiveOffer(
+                of: SnapshotName(index: 9, term: 1), from: ServerUID(high: 9, low: 9), for: server)
         }
         #expect(first.log.incoming != nil && second.log.incoming == nil)
-        first.log.incoming = nil
-        fleet[1].kernel.wantSnapshot(9, term: 1, of: second, from: ServerUID(high: 9, low: 9))
+        fleet[1].kernel.abandonTransfer(of: first)
+        fleet[1].kernel.logs.receiveOffer(
+            of: SnapshotName(index: 9, term: 1), from: ServerUID(high: 9, low: 9), for: second)
         #expect(second.log.incoming != nil, "it has its turn when it is offered again")
     }
 }

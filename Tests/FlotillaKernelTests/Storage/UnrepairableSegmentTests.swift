@@ -19,14 +19,13 @@ import Testing
         fleet.run(milliseconds: 200)
         let node = fleet[leader % 3 + 1]
         let server = try #require(fleet.server("c", on: leader % 3 + 1))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 1...3))
-        _ = server.log.segments.add(Samples.segment(of: server.uid, 4...6, number: 2))
-        server.log.flushed = 6
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 1...3))
+        server.log.simulateFlush(of: Samples.segment(of: server.uid, 4...6, number: 2))
         server.suspendSnapshots()
         try fleet.releaseAppliedEntries(of: "c")
         for node in fleet.nodes { node.jobs = [] }
         for _ in 0..<300 where !server.isDeleted {
-            for number in 1...segments { #expect(node.kernel.repair(server, segment: number)) }
+            for number in 1...segments { #expect(node.kernel.logs.repair(server, segment: number)) }
             fleet.run(milliseconds: 100)
             for other in fleet.nodes {
                 while !other.jobs.isEmpty { answer(other.jobs.removeFirst(), on: other) }

@@ -91,7 +91,7 @@ extension KernelFleet {
     @discardableResult
     func damageSnapshot(on number: Int) throws -> HostedServer {
         let (node, server) = (self[number], try #require(self.server("c", on: number)))
-        server.restore.isMachineMissing = true
+        server.restore.markMachineMissing(afterInstallation: false)
         node.kernel.restoreMachine(of: server, from: Samples.snapshot(of: server.uid, 1), nil)
         settle()
         let job = try #require(node.jobs.last { if case .restore = $0.work { true } else { false } })
