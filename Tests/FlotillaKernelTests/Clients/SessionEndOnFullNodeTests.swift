@@ -44,7 +44,8 @@ import Testing
         switch shortage {
         case .logLimit: node.status.limitReached = !hasCapacity
         case .diskSpace: node.status.diskFull = !hasCapacity
-        case .memory: node.kernel.entryMemory.bytes += hasCapacity ? -(1 << 40) : 1 << 40
+        case .memory where hasCapacity: node.kernel.entryMemory.vacate(1 << 40)
+        case .memory: node.kernel.entryMemory.occupy(1 << 40)
         }
         node.kernel.walCompleted([], status: node.status)
     }

@@ -76,7 +76,7 @@ import Testing
     @Test func `a needed follower far above its limit goes on as soon as its disk has room`() async throws {
         await put(20)
         // As if other clusters had entries that they can't commit.
-        fleet[full].kernel.entryMemory.bytes += 3 * Self.limit
+        fleet[full].kernel.entryMemory.occupy(3 * Self.limit)
         fleet.kill(fleet[third])
         let waiting = submit()
         await files.run(milliseconds: 3_000)
