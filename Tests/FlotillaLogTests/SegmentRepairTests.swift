@@ -113,4 +113,15 @@ import Testing
         }
         #expect(host.fatalErrors == [.writeFailed] && log.damagedSnapshots.needsReplacement)
     }
+
+    @Test func `a truncation before a repair does not keep WAL files during the repair`() throws {
+        store.holdLog(of: server, from: 1, for: 1) { _ in true }
+        try takeSnapshot(appending: 5)
+        try settle()
+        server.append(2, committing: false)
+        truncate(from: 16)
+        store.repair(server, segment: 1)
+        #expect(jobs == ["examine 1...10"])
+        #expect(log.covered == 15)
+    }
 }

@@ -22,7 +22,7 @@ package struct FileWork {
     private var isWritingOwnSnapshot = false
     /// The snapshot that the segment job reads. Invariant: `nil` without a segment job.
     @Indirect private(set) var snapshotInUse: SnapshotFile?
-    /// The lowest index at which the log was truncated since the last flush, compaction or commit began.
+    /// The lowest index at which the log was truncated since the last segment job began.
     private(set) var truncatedFrom: LogIndex?
 
     package var isWritingSegments: Bool { segmentJob != nil }
@@ -35,7 +35,7 @@ package struct FileWork {
         precondition(job != .commit || !isWritingOwnSnapshot, "a commit begins while a snapshot is being written")
         segmentJob = job
         snapshotInUse = snapshot
-        if job != .repair { truncatedFrom = nil }
+        truncatedFrom = nil
     }
 
     mutating func beginInstalling() {
