@@ -77,4 +77,27 @@ import Testing
         #expect(host.events.drain() == ["abandoned missing 4"])
         #expect(!store.fillGaps(of: server))
     }
+
+    @Test func `an intact segment does not count as damaged when its repair restarts`() throws {
+        try finish("find gaps", with: .examined([12]))
+        try finish("examine 9...20", with: .examined([12]))
+        // A newer segment hides the end of the segment.
+        log.work.begin(.flush)
+        log.addFlushed([segment(log.reserveSegmentNumbers(), 18...20, of: server.uid, kind: .flushed)], through: 20)
+        log.work.end(.flush)
+        receiveEntries(entries([12]), first: 12)
+        #expect(jobs == ["examine 9...17"])
+        #expect(log.repair?.target?.isForGap == true)
+    }
+
+    @Test func `a fetched entry is not requested again after a change of all members`() throws {
+        try finish("find gaps", with: .examined([3, 4, 5]))
+        receiveEmptyReplies(for: 3)
+        receiveEntries(entries([4]), first: 4)
+        host.otherMembers = []
+        checkRepairs(after: 1)
+        host.otherMembers = [memberB]
+        checkRepairs(after: 1)
+        #expect(host.messages.drain().last == "ask B for [5]")
+    }
 }

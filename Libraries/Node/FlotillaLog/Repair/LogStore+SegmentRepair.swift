@@ -111,12 +111,12 @@ extension LogStore {
         guard log.acceptsNewSegments else { return }
         let work: StorageJob.Work
         switch repair.subject {
-        case .segment(let order, _):
+        case .segment(let order, let isForGap):
             let number = order.slice.segment.number
             guard log.segments.slice(of: number) == order.slice else {
                 // The segment was compacted or partly hidden. The repair starts again with the remaining entries.
                 endRepair(of: server)
-                startRepair(RepairTarget(segment: number), of: server)
+                startRepair(RepairTarget(segment: number, isForGap: isForGap), of: server)
                 return
             }
             work = .repair(order, with: repair.entries)

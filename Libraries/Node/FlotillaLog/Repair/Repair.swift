@@ -123,11 +123,11 @@ struct Repair {
         missing[fetchedCount] = postponed.removeFirst()
     }
 
-    /// Called when all members lack the next entry. The next check asks all members again, for all entries.
+    /// Called when all members lack the next entry. The next check asks all members again.
     mutating func markUnavailable(at now: Instant, committed: LogIndex) {
         unavailable = unavailable ?? (now, committed)
-        missing = (postponed + missing).sorted()
-        postponed = []
+        // Entries are written in ascending order, so a postponed entry cannot follow a fetched entry.
+        if fetchedCount == 0 { (missing, postponed) = ((postponed + missing).sorted(), []) }
         askedAt = now
         forgetReplies()
     }
