@@ -78,4 +78,10 @@ import Testing
         store.checkLogHolds()
         #expect(host.servers.map(\.base) == [38, 0])
     }
+
+    @Test func `a reader of index zero holds nothing`() throws {
+        hold(from: 0)
+        try takeSnapshot(appending: 10)
+        #expect(server.base == 8)
+    }
 }

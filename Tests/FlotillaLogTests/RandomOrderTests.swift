@@ -80,7 +80,7 @@ private final class RandomRun: LogScenario {
         case 0: store.offerSnapshot(of: server, to: anyMember())
         case 1: store.repair(server, after: anyError())
         case 2: _ = store.fillGaps(of: server)
-        case 3: store.holdLog(of: server, from: max(server.base.next, anyIndex()), for: pick(1, 2)) { _ in oneIn(2) }
+        case 3: store.holdLog(of: server, from: anyIndex(), for: pick(1, 2)) { _ in oneIn(2) }
         case 4: _ = store.holdSnapshot(pick(nil, snapshotName(anyIndex())), of: server, for: pick(1, 2))
         case 5:
             (host.isWALAtLimit, host.isWALBlocked, host.isDiskTight) = (oneIn(4), oneIn(4), oneIn(4))

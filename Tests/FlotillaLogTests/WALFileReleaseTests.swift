@@ -107,4 +107,14 @@ import Testing
         try finish("flush 1...10")
         #expect(host.records.drain() == ["released before 2"])
     }
+
+    @Test func `a file that is closed out of order ends the node with an error`() {
+        server.append(1)
+        host.isWALAtLimit = true
+        closeWALFile(2)
+        _ = host.records.drain()
+        closeWALFile(1)
+        #expect(host.fatalErrors.map(\.code) == [.corrupt])
+        #expect(host.records.drain() == [])
+    }
 }

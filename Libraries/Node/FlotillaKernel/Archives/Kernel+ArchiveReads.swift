@@ -138,9 +138,7 @@ extension Kernel {
 
     /// Keeps the entries from an index on for a client, and sends none of them.
     func holdLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
-        if index > server.core.logTerms.baseIndex {
-            logs.holdLog(of: server, from: index, for: ticket.link.rawValue, isConnected: isConnected(client:))
-        }
+        logs.holdLog(of: server, from: index, for: ticket.link.rawValue, isConnected: isConnected(client:))
         answer(ByteBuffer(), from: server, to: ticket)
     }
 

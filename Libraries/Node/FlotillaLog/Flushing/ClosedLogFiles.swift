@@ -6,6 +6,8 @@ import FlotillaWire
 struct ClosedLogFiles {
     /// Invariant: the sequence numbers increase.
     private(set) var files: Deque<WALFileContents> = []
+    /// The number of the last closed file, which may have been released.
+    private var lastSequence: UInt64?
     /// The file that all servers were last told to leave, since too many were waiting.
     private var fileToEmpty: UInt64?
     /// The lost servers whose last entries are being written into segments. The files with these entries stay.
@@ -25,9 +27,12 @@ struct ClosedLogFiles {
         files.compactMap { file in file.share(of: server).map { ($0, file.sequence) } }
     }
 
-    mutating func append(_ file: WALFileContents) {
-        precondition(
-            files.last.map { $0.sequence < file.sequence } ?? true, "WAL file \(file.sequence) is out of order")
+    /// - Throws: `corrupt` if the file does not follow the previous file. The numbers come from the disk.
+    mutating func append(_ file: WALFileContents) throws(StorageError) {
+        if let lastSequence, file.sequence <= lastSequence {
+            throw StorageError(.corrupt, "write-ahead log file \(file.sequence) was closed after file \(lastSequence)")
+        }
+        lastSequence = file.sequence
         files.append(file)
         writers = file.shares.count
     }

@@ -12,7 +12,11 @@ extension LogStore {
     /// Called when the WAL has filled files, or recovery has found full files.
     package func logFilesClosed(_ files: [WALFileContents]) {
         let files = files.map(withoutTruncatedEntries)
-        for file in files { closedFiles.append(file) }
+        do {
+            for file in files { try closedFiles.append(file) }
+        } catch {
+            return host.endNode(because: error)
+        }
         for share in files.lazy.flatMap(\.shares) {
             if let server = host.server(share.server) { flushIfLarge(share, of: server) }
         }

@@ -5,11 +5,12 @@ import FlotillaWire
 /// Keeps more of the Raft log than its tail for readers: archivers, and members that receive a snapshot and continue
 /// after that snapshot. The amount is limited, because a reader may stay slower than its cluster indefinitely.
 extension LogStore {
-    /// Keeps the entries from an index on for a client.
+    /// Keeps the entries from an index on for a client, if the log still contains those entries.
     package func holdLog(
         of server: Server, from index: LogIndex, for client: ClientReaders.Client,
         isConnected: (ClientReaders.Client) -> Bool
     ) {
+        guard index > host.position(of: server).base else { return }
         server.log.clients.moveCursor(of: client, to: index, at: now, isConnected: isConnected)
     }
 
