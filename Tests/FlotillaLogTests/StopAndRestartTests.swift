@@ -82,4 +82,9 @@ import Testing
         receiveChunk(of: 20, at: 0)
         #expect(host.jobs.map(\.token.blocksStopping) == [false, true])
     }
+
+    @Test func `a stop without a transfer reports no failed transfer`() {
+        replaceServer(isStarting: false)
+        #expect(host.events.drain() == [])
+    }
 }

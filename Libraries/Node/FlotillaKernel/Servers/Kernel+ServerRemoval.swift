@@ -109,6 +109,7 @@ extension Kernel {
         respond(.error(error), to: server.applyWaiters.drain())
         respond(.error(error), to: server.logWaiters.drain())
         logs.close(server, because: error)
+        answerUploader(of: server, .error(error))
         reject(entryMemory.drain(&server.delayed) + entryMemory.drain(&server.lowPriority), by: server, error)
         refuseWaitingWork(of: server, error)
         // The other members may have the entry that ends the cluster, and commit it.

@@ -188,10 +188,9 @@ extension LogStore {
 
     /// Ends the transfer, if there is a transfer, and deletes its files.
     func endIncomingTransfer(of server: Server, _ failure: TransferFailure) {
-        if server.log.incoming.take() != nil {
-            receivers.remove(server.log.uid)
-            start(.abandon, of: server, .removePartialSnapshot)
-        }
+        guard server.log.incoming.take() != nil else { return }
+        receivers.remove(server.log.uid)
+        start(.abandon, of: server, .removePartialSnapshot)
         host.report(.incomingSnapshot(.failed(failure)), of: server)
     }
 }
