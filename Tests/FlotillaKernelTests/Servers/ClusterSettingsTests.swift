@@ -26,7 +26,8 @@ import Testing
         #expect(plain.logTail == KernelConfiguration().logTail && plain.segmentLimits == nil)
     }
 
-    @Test func `segments have the size that is set for their cluster`() throws {
+    @Test(arguments: [false, true])
+    func `segments have the size that is set for their cluster`(isStopped: Bool) throws {
         var configuration = KernelConfiguration()
         configuration.clusters["small"] = ClusterSettings()
         configuration.clusters["small"]?.segmentMaxEntries = 3
@@ -35,7 +36,9 @@ import Testing
         for (name, entries) in [("small", 3), ("other", nil)] as [(String, Int?)] {
             try fleet.start(name, on: [1])
             #expect(try fleet.add(1, at: 1, of: name) == 1)
-            let server = try #require(fleet.server(name, on: 1))
+            let uid = try #require(fleet.server(name, on: 1)).uid
+            if isStopped { #expect(fleet[1].kernel.stopServer(of: try ClusterName(name)) == nil) }
+            let server = try #require(fleet[1].kernel.hosted(uid))
             fleet[1].jobs = []
             fleet[1].kernel.logs.flush(server, through: server.core.durableIndex)
             fleet.settle()

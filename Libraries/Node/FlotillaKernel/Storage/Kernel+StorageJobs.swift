@@ -11,7 +11,7 @@ extension Kernel {
         jobNumber += 1
         jobs[jobNumber] = (uid, pending)
         if pending.isForClient, let server = servers[uid] { answerBudget.chargeRead(jobNumber, to: server.flow) }
-        let limits = servers[uid]?.log.policy.segmentLimits
+        let limits = hosted(uid)?.log.policy.segmentLimits
         output.jobs.append(StorageJob(number: jobNumber, server: uid, work: work, limits: limits))
     }
 
