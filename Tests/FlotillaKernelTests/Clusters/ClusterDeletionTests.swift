@@ -257,6 +257,18 @@ import Testing
         #expect(fleet.server("c", on: leader) == nil)
     }
 
+    @Test func `a stopped server is deleted once if a message names its cluster twice`() throws {
+        let (fleet, leader) = try fleet(3)
+        let creation = try #require(fleet.server("c", on: leader)).creation
+        let kernel = fleet[leader].kernel
+        let member = try #require(kernel.peers.first)
+        #expect(kernel.stopServer(of: creation.clusterName) == nil)
+        let end = PeerMessage.DeletedCluster(cluster: creation.clusterID, index: 9, term: 1)
+        kernel.receiveClusterEnds([end, end], from: member)
+        #expect(kernel.output.events.count { if case .serverDeleted = $0 { true } else { false } } == 1)
+        #expect(kernel.bytesInMemory == kernel.recountedBytesInMemory)
+    }
+
     @Test func `deleting a single server does not record that its cluster was deleted`() throws {
         let fleet = try KernelFleet(3)
         fleet.run(milliseconds: 50)

@@ -50,7 +50,7 @@ extension Kernel {
         for server in uids.filter(straySchedule.isOld).compactMap({ servers[$0] }) {
             let isOut = server.core.isRemoved || !server.core.hasBeenMember && server.core.leader == nil
             let isAllowed = configuration.healsAutomatically || server.isCatalogue
-            if isOut, isAllowed, !server.isDeleted, !hasUncancellableJob(server) { delete(server) }
+            if isOut, isAllowed, !hasUncancellableJob(server) { delete(server) }
         }
     }
 }

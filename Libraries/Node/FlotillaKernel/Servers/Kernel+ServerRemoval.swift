@@ -57,6 +57,8 @@ extension Kernel {
     ///   - end: the entry that has ended the whole cluster; `nil` if only this server is deleted.
     ///   - isGivenUp: whether the start of its cluster was given up, so that there is no cluster.
     func delete(_ server: HostedServer, _ end: PeerMessage.DeletedCluster? = nil, isGivenUp: Bool = false) {
+        // A message can name a server several times.
+        guard !server.isDeleted else { return }
         let name = server.creation.clusterName
         let error = FlotillaError(end == nil ? .unknownCluster : .deleted, "cluster \(name) was deleted")
         if !isGivenUp { retainData(of: server) }
