@@ -27,7 +27,7 @@ struct HealingValuesTests {
     }
 
     @Test func `a member without a quorum gets no voluntary handover, but campaigns as usual`() {
-        let fitness = Handover.Fitness(appliesEntries: true, isFull: false, hasSlowDisk: false, seesQuorum: false)
+        let fitness = Handover.Fitness(appliesEntries: true, isFull: false, hasUnfitDisk: false, seesQuorum: false)
         #expect(!fitness.canLead && !fitness.isReluctant)
     }
 

@@ -35,9 +35,9 @@ import Testing
         #expect(state.stalled(at: at(601)) == [member.uid: "no memory"])
     }
 
-    @Test(arguments: [(HealingPlanner.Decision.rest, true), (.blocked(reason: "no memory"), false)])
+    @Test(arguments: [(MemberReplacementPlanner.Decision.rest, true), (.blocked(reason: "no memory"), false)])
     func `a cluster that waits for capacity is planned again after seconds`(
-        decision: HealingPlanner.Decision, isSettled: Bool
+        decision: MemberReplacementPlanner.Decision, isSettled: Bool
     ) {
         var state = fresh
         let basis = LeaderHealingState.Basis(fleet: 1, configuration: .zero)

@@ -6,14 +6,14 @@ func at(_ seconds: Int) -> Instant { Instant(nanoseconds: 0) + .seconds(seconds)
 
 /// A fleet and a cluster, and the planner's steps carried out on them.
 struct Scene {
-    var nodes: [NodeID: HealingPlanner.Node] = [:]
-    var cluster: HealingPlanner.Cluster
+    var nodes: [NodeID: MemberReplacementPlanner.Node] = [:]
+    var cluster: MemberReplacementPlanner.Cluster
 
     init(zones: String, on places: [Int], wanted: Int = 3, name: String = "c") throws {
-        cluster = HealingPlanner.Cluster(
+        cluster = MemberReplacementPlanner.Cluster(
             name: try ClusterName(name), configuration: ClusterConfiguration(members: []), leader: .none)
         for (number, zone) in zones.enumerated() {
-            nodes[Self.id(number)] = HealingPlanner.Node(
+            nodes[Self.id(number)] = MemberReplacementPlanner.Node(
                 name: try NodeName("n\(number)"), zone: "\(zone)", health: .stable)
         }
         for place in places { apply(.add(try NodeName("n\(place)"))) }
@@ -30,7 +30,7 @@ struct Scene {
         for id in dead { nodes[id]?.health = .down }
     }
 
-    var planner: HealingPlanner {
+    var planner: MemberReplacementPlanner {
         var watch = DeadNodeDetector(stableAfter: .zero, deadAfter: .zero)
         var report = NodeReport()
         report.silent = watch.longSilent(among: dead, at: at(0))
@@ -38,7 +38,7 @@ struct Scene {
             watch.cameUp(id, at: at(0))
             watch.record(report, from: id, at: at(0))
         }
-        return HealingPlanner(nodes, deaths: watch.deaths(at: at(0)))
+        return MemberReplacementPlanner(nodes, deaths: watch.deaths(at: at(0)))
     }
 
     /// The node that gets a member in the next step.
@@ -49,8 +49,8 @@ struct Scene {
         }
     }
 
-    var decision: HealingPlanner.Decision { planner.decide(for: cluster) }
-    var hosts: [HealingPlanner.Node] { cluster.configuration.voters.compactMap { nodes[$0.nodeID] } }
+    var decision: MemberReplacementPlanner.Decision { planner.decide(for: cluster) }
+    var hosts: [MemberReplacementPlanner.Node] { cluster.configuration.voters.compactMap { nodes[$0.nodeID] } }
     var crowding: Int { Dictionary(grouping: hosts, by: \.zone).values.reduce(0) { $0 + $1.count * $1.count } }
     var distance: (Int, Int, Int) {
         (
@@ -59,7 +59,7 @@ struct Scene {
         )
     }
 
-    mutating func apply(_ step: HealingPlanner.Step) {
+    mutating func apply(_ step: MemberReplacementPlanner.Step) {
         switch step {
         case .add(let name):
             let id = nodes.first { $0.value.name == name }?.key ?? .none
@@ -68,7 +68,8 @@ struct Scene {
                     id: ServerID(cluster: cluster.name, node: name), uid: ServerUID(high: 1, low: id.low), nodeID: id,
                     address: NodeAddress(host: "h", port: 1)))
         case .remove(let member): cluster.configuration = cluster.configuration.removing(member.uid)
-        case .move(let member, let name): for part in [HealingPlanner.Step.add(name), .remove(member)] { apply(part) }
+        case .move(let member, let name):
+            for part in [MemberReplacementPlanner.Step.add(name), .remove(member)] { apply(part) }
         }
     }
 }

@@ -44,9 +44,9 @@ package struct Handover {
         /// Whether a leader that could stay may hand over to the member.
         package let canLead: Bool
 
-        package init(appliesEntries: Bool, isFull: Bool, hasSlowDisk: Bool, seesQuorum: Bool) {
+        package init(appliesEntries: Bool, isFull: Bool, hasUnfitDisk: Bool, seesQuorum: Bool) {
             isReluctant = !appliesEntries || isFull
-            canLead = !isReluctant && !hasSlowDisk && seesQuorum
+            canLead = !isReluctant && !hasUnfitDisk && seesQuorum
         }
     }
 

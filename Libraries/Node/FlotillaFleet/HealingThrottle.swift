@@ -2,13 +2,13 @@ import FlotillaConsensus
 import FlotillaWire
 
 /// Limits the data copies and leadership transfers that the leaders on one node start automatically, so that healing
-/// does not slow down clients. Also holds the `HealingPlanner` that these leaders share.
+/// does not slow down clients. Also holds the `MemberReplacementPlanner` that these leaders share.
 package struct HealingThrottle {
     /// How many clusters may copy their data to new members at a time.
     private static let copiesMax = 4
     private static let handoversPerSecond = 20
 
-    package private(set) var planner = HealingPlanner()
+    package private(set) var planner = MemberReplacementPlanner()
     /// Rises when something has changed on which plans depend.
     package private(set) var version = 0
     /// The clusters that copy their data.
@@ -17,7 +17,7 @@ package struct HealingThrottle {
 
     package init() {}
 
-    package mutating func update(_ planner: HealingPlanner) {
+    package mutating func update(_ planner: MemberReplacementPlanner) {
         guard planner != self.planner else { return }
         self.planner = planner
         version += 1

@@ -70,7 +70,7 @@ package struct LeaderHealingState {
         settled = (basis, blockage == nil && avoided.isEmpty && declinedUntil.isEmpty ? nil : now + patience / 10)
     }
 
-    package mutating func note(_ decision: HealingPlanner.Decision) {
+    package mutating func note(_ decision: MemberReplacementPlanner.Decision) {
         blockage = if case .blocked(let reason) = decision { reason } else { nil }
     }
 

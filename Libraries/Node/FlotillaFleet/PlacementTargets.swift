@@ -1,18 +1,19 @@
 import FlotillaWire
 
-/// The nodes that are up and could host a new member of a cluster. `HealingPlanner` chooses among these nodes.
+/// The nodes that are up and could host a new member of a cluster. `MemberReplacementPlanner` chooses among these nodes.
 struct PlacementTargets {
     /// How many refusals a reason lists.
     private static let reasonsMax = 3
 
-    private let cluster: HealingPlanner.Cluster
+    private let cluster: MemberReplacementPlanner.Cluster
     private let companions: [NodeName]
     private let zones: [NodeName: String]
-    private var nodes: [NodeID: HealingPlanner.Node]
+    private var nodes: [NodeID: MemberReplacementPlanner.Node]
 
     /// - Parameter companions: the nodes with which the member should share no zone.
     init(
-        for cluster: HealingPlanner.Cluster, apartFrom companions: [NodeName], among all: [NodeID: HealingPlanner.Node]
+        for cluster: MemberReplacementPlanner.Cluster, apartFrom companions: [NodeName],
+        among all: [NodeID: MemberReplacementPlanner.Node]
     ) {
         self.cluster = cluster
         self.companions = companions

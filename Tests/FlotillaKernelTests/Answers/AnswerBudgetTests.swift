@@ -62,7 +62,8 @@ import Testing
     func `the queries of a frame are answered from one state, unless the client does without that`(areSeparate: Bool) {
         let client = stalledClient(asking: 5)
         if areSeparate {
-            client.link.flatMap { kernel.links[$0] }?.features = Features(announced: Hello.separateQueriesFeature)
+            client.link.flatMap { kernel.links[$0] }?.features = RemoteCapabilities(
+                announced: Hello.separateQueriesFeature)
         }
         fleet.client(of: fleet[1]).put(ofBytes: 1, to: busy.uid)
         fleet.setStalled(false, client.link, of: fleet[1])

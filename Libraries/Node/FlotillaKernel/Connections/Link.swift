@@ -77,7 +77,7 @@ public final class Link {
     /// Whether the kernel still has the connection.
     fileprivate(set) var isOpen = true
     /// The features in the hello of the other side.
-    var features = Features()
+    var features = RemoteCapabilities()
 
     /// Whether so much is unsent that no more answers are made for this connection. An owner that does not call
     /// `Kernel.socketHolds` may set it.

@@ -4,7 +4,7 @@ import FlotillaWire
 /// Something that the fleet has done by itself, for the log of the process. These are no cases of `KernelEvent`, since a new
 /// case would break the switches of programs.
 package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
-    case stepTaken(ClusterName, HealingPlanner.Step, reason: String)
+    case stepTaken(ClusterName, MemberReplacementPlanner.Step, reason: String)
     case leaderBalanced(ClusterName, to: NodeName)
     case leaderUnwilling(ClusterName, to: NodeName)
     case memberStarved(ServerID)

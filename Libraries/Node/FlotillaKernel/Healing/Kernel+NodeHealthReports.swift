@@ -27,9 +27,9 @@ extension Kernel {
     /// Gives the planner the nodes as they are now.
     func updatePlanner() {
         let eligibility = Eligibility(for: .request, level: FormatRules.levelForManagedClusters)
-        var nodes: [NodeID: HealingPlanner.Node] = [:]
+        var nodes: [NodeID: MemberReplacementPlanner.Node] = [:]
         for row in roster.nodes {
-            var node = HealingPlanner.Node(
+            var node = MemberReplacementPlanner.Node(
                 name: row.name, zone: row.zone ?? "", health: deadNodeDetector.health(of: row.id, at: now))
             node.willingness = row.id == identity.id ? willingness : peersByID[row.id]?.willingness ?? .willing
             node.takesMembers = eligibility.verdict(on: facts(about: row.id, named: row.name)) == .fits
@@ -38,6 +38,6 @@ extension Kernel {
                 row.mark != .active && (row.mark != .replaced || roster.currentDisk(of: row.name)?.mark != .active)
             nodes[row.id] = node
         }
-        healingThrottle.update(HealingPlanner(nodes, deaths: deadNodeDetector.deaths(at: now)))
+        healingThrottle.update(MemberReplacementPlanner(nodes, deaths: deadNodeDetector.deaths(at: now)))
     }
 }

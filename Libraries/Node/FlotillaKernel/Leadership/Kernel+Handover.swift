@@ -60,7 +60,7 @@ extension Kernel {
     func fitness(of server: HostedServer) -> Handover.Fitness {
         Handover.Fitness(
             appliesEntries: server.failure == nil && server.hasMachine, isFull: isFull,
-            hasSlowDisk: disk.slowSince != nil || cannotWriteFiles(server),
+            hasUnfitDisk: disk.slowSince != nil || cannotWriteFiles(server),
             seesQuorum: server.core.seesMajority)
     }
 

@@ -3,7 +3,7 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// Spreads leaders over the nodes. A leader transfers leadership to the voter that `HealingPlanner` ranks best, unless
+/// Spreads leaders over the nodes. A leader transfers leadership to the voter that `MemberReplacementPlanner` ranks best, unless
 /// an operator has chosen the leader.
 extension Kernel {
     /// An operator has chosen a server as the leader of a term, which may not have begun yet.
@@ -16,7 +16,7 @@ extension Kernel {
     /// Asks the voter with the best rank whether it could lead.
     ///
     /// - Returns: whether the leader is to stay.
-    func balance(_ server: HostedServer, _ cluster: HealingPlanner.Cluster) -> Bool {
+    func balance(_ server: HostedServer, _ cluster: MemberReplacementPlanner.Cluster) -> Bool {
         guard let (successor, begins) = balancing(of: server, cluster) else { return true }
         if begins <= now, server.handover.isDue(.balance, in: server.core.term, at: now),
             healingThrottle.beginHandover(at: now)
@@ -26,8 +26,9 @@ extension Kernel {
         return false
     }
 
-    private func balancing(of server: HostedServer, _ cluster: HealingPlanner.Cluster) -> (to: Member, begins: Instant)?
-    {
+    private func balancing(
+        of server: HostedServer, _ cluster: MemberReplacementPlanner.Cluster
+    ) -> (to: Member, begins: Instant)? {
         guard configuration.healsAutomatically, !server.isCatalogue, let begins = server.healingState?.balancingBegins
         else {
             return nil

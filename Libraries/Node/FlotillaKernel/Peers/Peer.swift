@@ -72,9 +72,9 @@ final class Peer {
     // MARK: What the node has said of itself
 
     /// What the node supports, according to its latest hello and ping.
-    var features = Features()
+    var features = RemoteCapabilities()
     /// What the current connection supports. No feature is announced while the node is disconnected.
-    var linkFeatures: Features { link?.features ?? Features() }
+    var linkFeatures: RemoteCapabilities { link?.features ?? RemoteCapabilities() }
     var willingness = Willingness.willing
     /// The names that both nodes hold, or may hold, for different clusters. Empty while it is down.
     var namesakes: [ClusterName: Namesake] = [:]

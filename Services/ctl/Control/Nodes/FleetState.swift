@@ -105,7 +105,7 @@ struct FleetState: Sendable {
             guard let node = overview(of: name) else { return false }
             let missed = Set(node.peers.map(\.name)).subtracting(node.peers.filter(\.isUp).map(\.name) + [name])
             return Handover.Fitness(
-                appliesEntries: true, isFull: node["out_of_room"] == 1, hasSlowDisk: false,
+                appliesEntries: true, isFull: node["out_of_room"] == 1, hasUnfitDisk: false,
                 seesQuorum: 2 * voters.count(where: missed.contains) < voters.count
             ).canLead
         }

@@ -5,9 +5,9 @@ import FlotillaStorage
 import FlotillaWire
 
 /// Each leader heals its cluster: the leader replaces members on dead nodes, and adds, moves or removes members.
-/// `HealingPlanner` chooses the next step, and `HealingThrottle` decides whether the step may start now.
+/// `MemberReplacementPlanner` chooses the next step, and `HealingThrottle` decides whether the step may start now.
 ///
-/// `Kernel+LostMemberRebuild` replaces members whose node is up but whose files are unusable.
+/// `Kernel+QuarantineAndRebuild` replaces members whose node is up but whose files are unusable.
 extension Kernel {
     /// Takes the next step of a leader's cluster. Called once a second.
     func reconcile(_ server: HostedServer) {
@@ -33,14 +33,14 @@ extension Kernel {
     }
 
     /// A member that is absent from a running node may return without any change of the fleet or the configuration.
-    private func isAtRest(_ cluster: HealingPlanner.Cluster) -> Bool {
+    private func isAtRest(_ cluster: MemberReplacementPlanner.Cluster) -> Bool {
         !cluster.configuration.members.contains { cluster.absent.contains($0.uid) && deadNodeDetector.isUp($0.nodeID) }
     }
 
     /// A leader's cluster as the planner needs it.
-    func planned(_ server: HostedServer) -> HealingPlanner.Cluster {
+    func planned(_ server: HostedServer) -> MemberReplacementPlanner.Cluster {
         let members = server.core.configuration
-        var cluster = HealingPlanner.Cluster(
+        var cluster = MemberReplacementPlanner.Cluster(
             name: server.creation.clusterName, configuration: members, leader: server.uid)
         if server.isCatalogue {
             cluster.configuration.intent?.voters = healingThrottle.planner.catalogueSize(with: members)
@@ -58,7 +58,7 @@ extension Kernel {
     }
 
     /// The planner's decision, as far as the settings allow it. A stalled move is always cancelled.
-    func decide(for cluster: HealingPlanner.Cluster) -> HealingPlanner.Decision {
+    func decide(for cluster: MemberReplacementPlanner.Cluster) -> MemberReplacementPlanner.Decision {
         let decision = healingThrottle.planner.decide(for: cluster)
         guard case .take = decision, !configuration.healsAutomatically, !cluster.name.isCatalogue,
             cluster.configuration.move == nil
@@ -107,7 +107,7 @@ extension Kernel {
     // MARK: Members
 
     private func perform(
-        _ step: HealingPlanner.Step, for cluster: HealingPlanner.Cluster, by server: HostedServer,
+        _ step: MemberReplacementPlanner.Step, for cluster: MemberReplacementPlanner.Cluster, by server: HostedServer,
         because reason: String
     ) {
         let isTaken =
@@ -126,7 +126,8 @@ extension Kernel {
 
     /// - Returns: whether the new member was added.
     private func beginCopy(
-        to node: NodeName, replacing old: Member?, for cluster: HealingPlanner.Cluster, by server: HostedServer
+        to node: NodeName, replacing old: Member?, for cluster: MemberReplacementPlanner.Cluster,
+        by server: HostedServer
     ) -> Bool {
         // The planner's view is up to a second old, so the node may be down by now.
         guard let disk = try? findNode(node).0, let verdict = cluster.verdicts[disk],

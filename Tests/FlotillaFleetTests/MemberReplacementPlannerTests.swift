@@ -4,7 +4,7 @@ import FlotillaWire
 import Testing
 
 @Suite("The planner")
-struct HealingPlannerTests {
+struct MemberReplacementPlannerTests {
     @Test func `takes an absent voter out of the catalogue before a retired one that its majority needs`() throws {
         var scene = try Scene(zones: "aaaaa", on: [0, 1, 2, 3, 4])
         scene.cluster.name = ClusterName(catalogue: ClusterID(high: 1, low: 1))
@@ -65,7 +65,7 @@ struct HealingPlannerTests {
 
     @Test func `gives the catalogue as many voters as survive a zone`() throws {
         let sizes = try ["a", "aa", "abcd", "aaaaa", "aabbc", "aaaabc"].map {
-            HealingPlanner(try Scene(zones: $0, on: []).nodes).catalogueSize()
+            MemberReplacementPlanner(try Scene(zones: $0, on: []).nodes).catalogueSize()
         }
         #expect(sizes == [1, 3, 3, 5, 5, 3])
     }

@@ -37,7 +37,7 @@ extension Kernel {
         if let refusal = refusalOfSpeaker(of: link, saying: hello.role) {
             return refuseConnection(link, refusal, sendsError: true)
         }
-        link.features = Features(announced: hello.features)
+        link.features = RemoteCapabilities(announced: hello.features)
         switch hello.role {
         case .client where dialled == nil:
             if let limit = shutOutUntil, now < limit {

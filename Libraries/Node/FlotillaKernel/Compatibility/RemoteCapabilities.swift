@@ -3,12 +3,12 @@ import FlotillaWire
 
 /// What another node or a client supports. The sections below list the capabilities that each release added.
 ///
-/// Since release 0.3, a process announces its features in its hello (`Kernel+Handshake.swift`). Releases 0.1 and 0.2
+/// Since release 0.3, a process announces its features in its hello (`Kernel+HandshakeAndFeatures.swift`). Releases 0.1 and 0.2
 /// announce nothing, and are distinguished by the fields of their pings.
 ///
 /// `Link.features` reflects only the hello of one connection. `Peer.features` reflects the latest hello and the latest
 /// ping of a node, and remains valid while the node is disconnected.
-struct Features {
+struct RemoteCapabilities {
     private var bits: UInt64
     /// The checksum of the node's executable, or `nil` until the running process has sent the checksum.
     private var program: UInt64?
@@ -21,7 +21,7 @@ struct Features {
     // MARK: Updating the features of a peer
 
     /// Adopts the features of a connection whose handshake has finished.
-    mutating func noteHandshake(_ connection: Features) {
+    mutating func noteHandshake(_ connection: RemoteCapabilities) {
         bits = connection.bits
         if keepsRoster { confirmsDeletions = true }
     }

@@ -3,13 +3,13 @@ import Testing
 
 @testable import FlotillaKernel
 
-@Suite struct FeaturesTests {
+@Suite struct RemoteCapabilitiesTests {
     private let oldPing = PeerMessage.Ping(sequence: 0, digest: 0, count: 0, lastBatch: 0)
     private let newPing = PeerMessage.Ping(
         sequence: 0, digest: 0, count: 0, lastBatch: 0, isFull: false, wallClock: 1, program: 7)
 
     @Test(arguments: 0..<7) func `each feature bit enables only its own capabilities`(bit: Int) {
-        let features = Features(announced: 1 << bit)
+        let features = RemoteCapabilities(announced: 1 << bit)
         let byBit = [
             [
                 features.keepsRoster, features.answersNameInquiries, features.answersProgressQueries,
@@ -27,7 +27,7 @@ import Testing
     }
 
     @Test func `pings distinguish the releases that announce no features`() {
-        var features = Features()
+        var features = RemoteCapabilities()
         #expect(features.sendsWallClock && !features.confirmsDeletions)
         for ping in [oldPing, newPing, oldPing] {
             features.notePing(ping)
@@ -40,17 +40,17 @@ import Testing
     }
 
     @Test func `a handshake replaces the announced features`() {
-        var features = Features()
-        features.noteHandshake(Features(announced: Hello.nodeFeatures))
+        var features = RemoteCapabilities()
+        features.noteHandshake(RemoteCapabilities(announced: Hello.nodeFeatures))
         #expect(features.keepsRoster && features.confirmsDeletions)
-        features.noteHandshake(Features())
+        features.noteHandshake(RemoteCapabilities())
         #expect(!features.keepsRoster)
     }
 
     @Test func `the executable is remembered after a reconnection but not after a restart`() {
-        var features = Features()
+        var features = RemoteCapabilities()
         features.notePing(newPing)
-        features.noteHandshake(Features())
+        features.noteHandshake(RemoteCapabilities())
         #expect(features.runs(program: 7) && !features.runs(program: 8))
         features.noteRestart()
         #expect(!features.runs(program: 7) && !features.runs(program: nil))

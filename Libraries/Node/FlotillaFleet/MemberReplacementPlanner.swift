@@ -6,7 +6,7 @@ import FlotillaWire
 /// Healing terminates, because each completed step lowers the first of these values that the step changes: the number
 /// of dead members, the distance from the target size, the crowding of zones, the rank of the leader. Free capacity
 /// only selects among target nodes, and never evicts a member.
-package struct HealingPlanner: Equatable, Sendable {
+package struct MemberReplacementPlanner: Equatable, Sendable {
     private let nodes: [NodeID: Node]
     private let deaths: DeadNodeDetector.Deaths
     /// The disk that is up under each name.

@@ -1,7 +1,7 @@
 import FlotillaWire
 
 /// The input and the output of the planner.
-extension HealingPlanner {
+extension MemberReplacementPlanner {
     /// One disk of the fleet. It contains no measurements, because each change makes all leaders plan again.
     package struct Node: Equatable, Sendable {
         package var name: NodeName
