@@ -17,7 +17,7 @@ struct ClusterStart {
     var majoritySince: Instant?
     /// Whether the first election was triggered.
     var isElecting = false
-    /// Whether the cluster had been started before this request. Then nothing is deleted if the request fails.
+    /// Whether the cluster had been started before this request.
     var isResumed = false
     /// The nodes that did not say whether they hold the name.
     var silent: [NodeName] = []
@@ -31,6 +31,22 @@ struct ClusterStart {
 
     /// Whether a node has not refused for good to host its member. One that is `busy` is asked again.
     func mayHost(_ node: NodeID) -> Bool { refusals[node].map { $0.code == .busy } ?? true }
+
+    /// Whether the cluster is kept when the deadline passes, because these members may still elect a leader.
+    ///
+    /// In a resumed start, most refusals prove nothing, because the cluster may have changed its members. However, a node
+    /// that hosts a member of another attempt has never voted in this attempt, and neither has a stand-in.
+    var mayElectLeader: Bool {
+        guard isResumed else { return hasMajority }
+        let refusal = Self.refusalForOtherAttempt(at: request.cluster)
+        return members.count { !$0.nodeID.isStandIn && refusals[$0.nodeID] != refusal } > members.count / 2
+    }
+
+    /// The refusal of a node that hosts a member of another attempt to create the cluster. Nodes of different releases
+    /// compare the message, so the text must not change.
+    static func refusalForOtherAttempt(at cluster: ClusterID) -> FlotillaError {
+        FlotillaError(.clusterExists, "cluster \(cluster) was started with other members")
+    }
 }
 
 /// A request to start a cluster that waits a moment for nodes which have just been started themselves.

@@ -22,7 +22,11 @@ extension Kernel {
 
     private func announceGivenUp(_ cluster: ClusterID, _ members: [Member], _ error: FlotillaError) {
         for member in members {
-            if let peer = peersByID[member.nodeID] { send(.deleteServer(cluster), to: peer) }
+            // The node of a stand-in may host a member of another attempt.
+            let peer =
+                member.nodeID.isStandIn
+                ? peers.first { $0.name == member.id.node && $0.isUp } : peersByID[member.nodeID]
+            if let peer { send(.deleteServer(cluster), to: peer) }
         }
         for ticket in starts.removeValue(forKey: cluster)?.tickets ?? [] { respond(.error(error), to: ticket) }
     }

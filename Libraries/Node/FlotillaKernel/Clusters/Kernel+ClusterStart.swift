@@ -322,7 +322,7 @@ extension Kernel {
         {
             return abandon(start, obstacle)
         }
-        start.hasMajority || start.isResumed ? timeOut(start) : abandon(start, noMajority(for: start))
+        start.mayElectLeader ? timeOut(start) : abandon(start, noMajority(for: start))
     }
 
     /// Answers that the cluster has no leader yet. The cluster stays, since it may have one at any moment.

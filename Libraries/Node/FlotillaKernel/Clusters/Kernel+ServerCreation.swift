@@ -28,7 +28,7 @@ extension Kernel {
         let existing = servers[request.cluster] ?? stopped[request.cluster]
         if let existing, !isOfLosingStart(existing, for: request) {
             guard existing.creation.initial.namesTheSame(as: request.initial) else {
-                throw FlotillaError(.clusterExists, "cluster \(request.cluster) was started with other members")
+                throw ClusterStart.refusalForOtherAttempt(at: request.cluster)
             }
             if existing.isStopped {
                 throw FlotillaError(.unknownServer, "\(existing.creation.id) was stopped, and not started again")

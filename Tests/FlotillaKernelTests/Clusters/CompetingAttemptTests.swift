@@ -1,0 +1,56 @@
+import FlotillaConsensus
+import FlotillaStorage
+import FlotillaWire
+import NIOCore
+import Testing
+
+@testable import FlotillaKernel
+
+/// Two nodes have coordinated the same request and planned different members, which happens if only one of the two
+/// nodes has met all members' nodes. Neither coordinator has finished.
+@Suite struct CompetingAttemptTests {
+    /// Four nodes, where each group of nodes hosts the members of a separate attempt.
+    private func fleet(withAttemptsOn groups: [[Int]], unmetByFirst: Int? = nil) throws -> KernelFleet {
+        let fleet = try KernelFleet(4)
+        fleet.run(milliseconds: 50)
+        let name = try ClusterName("c")
+        for (attempt, numbers) in groups.enumerated() {
+            let members = fleet.nodes.enumerated().map { index, node in
+                let isUnmet = attempt == 0 && index + 1 == unmetByFirst
+                return Member(
+                    id: ServerID(cluster: name, node: node.name),
+                    uid: ServerUID(high: UInt64(attempt + 1), low: UInt64(index)),
+                    nodeID: isUnmet ? NodeID(standInFor: node.name) : node.id, address: node.address)
+            }
+            let request = PeerMessage.StartServer(
+                cluster: ClusterID(high: 1, low: 1), name: name, machine: "counter",
+                machineConfiguration: ByteBuffer(), initial: ClusterConfiguration(members: members), createdAt: .max)
+            for number in numbers { _ = try fleet[number].kernel.createServer(request) }
+        }
+        fleet.settle()
+        return fleet
+    }
+
+    @Test(arguments: [[[1, 2], [3, 4]], [[1], [2], [3, 4]]])
+    func `a repeated request frees the name if no attempt has a majority`(groups: [[Int]]) throws {
+        let fleet = try fleet(withAttemptsOn: groups)
+        #expect(try fleet.tryStart(id: 1, on: [1, 2, 3, 4], .named)?.failure?.code == .clusterNotFormed)
+        #expect(fleet.run { fleet.hosts.isEmpty })
+        #expect(try fleet.tryStart(id: 2, on: [1, 2, 3, 4], .named)?.started?.notStarted == [])
+    }
+
+    @Test func `a stand-in does not count towards the majority of an attempt`() throws {
+        let fleet = try fleet(withAttemptsOn: [[1, 2], [3, 4]], unmetByFirst: 4)
+        #expect(try fleet.tryStart(id: 1, on: [1, 2, 3, 4], .named)?.failure?.code == .clusterNotFormed)
+        #expect(try fleet.tryStart(id: 2, on: [1, 2, 3, 4], .named)?.started != nil)
+    }
+
+    @Test func `a repeated request does not abandon a cluster whose other attempt elects a leader`() throws {
+        let fleet = try fleet(withAttemptsOn: [[1], [2, 3, 4]])
+        let loser = try fleet.beginStart(id: 1, on: [1, 2, 3, 4], .named)
+        fleet.run(milliseconds: 100)
+        #expect(try fleet.tryStart(id: 1, on: [2, 1, 3, 4], .named)?.started != nil)
+        #expect(fleet.answer(to: loser)?.started != nil)
+        #expect(fleet.run { fleet.isWhole(on: [1, 2, 3, 4]) })
+    }
+}
