@@ -17,4 +17,15 @@ import Testing
         fleet.run(milliseconds: 20_000)
         #expect(fleet[1].events.count { if case .memberRefused(name, _, _) = $0 { true } else { false } } == 1)
     }
+
+    @Test func `a leader does not claim that a stopped member has lost its data`() throws {
+        let fleet = try KernelFleet(3)
+        try fleet.start("c", on: [1, 2, 3])
+        #expect(try fleet.add(1, at: 1) == 1)
+        #expect(fleet[2].kernel.stopServer(of: try ClusterName("c")) == nil)
+        #expect(try fleet.add(1, at: 1) == 2)
+        let leader = try #require(fleet.server("c", on: 1))
+        #expect(fleet.run { leader.loggedRefusals[fleet[2].name] != nil })
+        #expect(leader.loggedRefusals[fleet[2].name]?.contains("stopped") == true)
+    }
 }

@@ -285,10 +285,11 @@ extension Kernel {
         guard !server.lostMembers.contains(uid), let request = invitation(for: uid, by: server),
             !isBeingReplaced(uid, in: server)
         else { return }
-        // The member has acknowledged entries and lost them since. It must not vote again as if it had never had any.
+        // The member has acknowledged entries, and may have lost them since. It must not vote again with an empty log.
         if server.core.role == .leader, server.core.peerOverview.contains(where: { $0.uid == uid && $0.match > .zero })
         {
-            logRefusal(of: server, on: peer, reason: "it has lost the data of its member")
+            logRefusal(
+                of: server, on: peer, reason: "the member was stopped or deleted, or its data is unreadable or lost")
             // If the node has deleted the member, it answers any message for it by saying so, and the member is
             // replaced.
             return send(.readRound(ReadRound(term: server.core.term, round: 0)), from: server, to: uid)
