@@ -10,8 +10,9 @@ enum Advice {
         + "this node's members from their clusters and add them again with an empty data directory."
     /// Data of a server is missing.
     static let server =
-        "Keep the files; restore a copy of the member's directory that was made after the node last stopped, or "
-        + "remove the member from its cluster and add it again: the other members have the missing data."
+        "If the cluster has other intact members, start the node: the member is repaired or replaced with their data. "
+        + "Otherwise, keep the files, and restore a copy of the member's directory that was made after the node last "
+        + "stopped."
     /// A damaged checkpoint.
     static let checkpoint = "Remove the file: the member does not need a checkpoint."
     /// A damaged snapshot that a newer one has replaced.

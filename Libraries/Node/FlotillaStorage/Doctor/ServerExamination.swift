@@ -103,7 +103,7 @@ struct ServerExamination {
         guard orphans.contains(number) else { return }
         log.note(
             file, server: uid, "the segment was received with a snapshot that is missing",
-            advice: found.snapshots.damaged.isEmpty ? Advice.removed : "Fix the corrupted snapshot before a start.")
+            advice: found.snapshots.damaged.isEmpty ? Advice.removed : Advice.server)
     }
 }
 
