@@ -1,5 +1,6 @@
 import FlotillaConsensus
 import FlotillaKernel
+import FlotillaWire
 import TestSupport
 import Testing
 
@@ -47,6 +48,19 @@ struct WorldTests {
         #expect(hashes[0] == hashes[1])
         #expect(lines[0] == lines[1])
         #expect(lines[0].count > 1_000)
+    }
+
+    @Test func `counts the two members of a shared seat as one voter`() throws {
+        let world = World(Plan(seed: 1, options: options()))
+        world.begin()
+        try #require(world.awaitStart())
+        var members = try #require(world.leader(of: 0)).server.core.configuration
+        #expect(world.hasGoodMajority(members, without: 2))
+
+        // Of the two voters before the move, one is lost. The cluster needs both, although the move ends that need.
+        members.move = ClusterConfiguration.Move(old: members.members[2].uid, new: members.members[1].uid)
+        try #require(members.sharedSeat != nil)
+        #expect(!world.hasGoodMajority(members, without: 2))
     }
 
     @Test func `does something else from another seed`() {

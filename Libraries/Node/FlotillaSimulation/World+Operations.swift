@@ -47,7 +47,8 @@ extension World {
             }
             guard hasGoodMajority(moved, withoutAll: lost, plusDeadVoters: plusDeadVoters) else { return false }
         }
-        let voters = configuration.voters
+        // The two members of a shared seat have only one vote. The new member's side was checked above.
+        let voters = configuration.voters.filter { $0.uid != configuration.sharedSeat?.new }
         let promotable = configuration.members.filter { $0.role != .nonVoter && !$0.isVoter }
         let good = voters.count { isOnGoodDisk($0, without: lost) }
         let bad = promotable.count { !isOnGoodDisk($0, without: lost) }
