@@ -74,6 +74,8 @@ package final class ClientConnection: Party {
     }
 
     package func received(_ bytes: ByteBuffer, on end: ConnectionEnd) {
+        // Owners keep slices of the buffer, so appending would copy all earlier frames.
+        if arrived.readerIndex > 0 { arrived = arrived.slice() }
         arrived.writeImmutableBuffer(bytes)
         while !isOver, let frame = FrameChaos.nextFrame(of: &arrived) {
             let correlation: UInt64 = frame.bytes.getInteger(at: frame.bytes.readerIndex + 8, endianness: .little) ?? 0
