@@ -332,7 +332,7 @@ public final class Kernel {
         self.identity = identity
         self.start = Hello.Start(
             number: numbers.number, previous: numbers.previous, lastBatch: recovered.start.lastBatch)
-        walStatus.lastBatch = recovered.start.lastBatch
+        walStatus = recovered.start.status
         self.configuration = configuration
         storagePolicies = StoragePolicies(configuration)
         capacity = NodeCapacity(configuration)

@@ -66,7 +66,7 @@ enum MetricHelp {
         "servers_recovered": "Servers that were there when the node was started.",
         "clock_jumps_total": "How often the node's wall clock has jumped by more than a second.",
         "wal_files": "Files of the write-ahead log.",
-        "wal_live_bytes": "Bytes of the write-ahead log that are needed.",
+        "wal_live_bytes": "Total size of the write-ahead log files, including prepared files.",
         "wal_queued_bytes": "Bytes that wait to be written to the log.",
         "wal_batches_total": "Batches that were written to the log.",
         "wal_records_total": "Records that were written to the log.",

@@ -72,6 +72,14 @@ public struct WALStart: Sendable {
     /// The number of the newest batch; 0 if there is none.
     public var lastBatch: UInt64 { position.nextBatch - 1 }
 
+    /// The status of the log before the first write.
+    package var status: WALStatus {
+        var status = WALStatus()
+        status.countFiles(at: position)
+        status.lastBatch = lastBatch
+        return status
+    }
+
     /// The start of a new node's log.
     public init(nodeID: NodeID) { self.init(position: WALPosition(nodeID: nodeID), nodeState: WALNodeState()) }
 }

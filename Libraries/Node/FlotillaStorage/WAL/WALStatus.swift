@@ -33,4 +33,9 @@ public struct WALStatus: Equatable, Sendable {
     public var worstSyncNanoseconds: UInt64 = 0
 
     public init() {}
+
+    mutating func countFiles(at position: WALPosition) {
+        files = position.lengths.count
+        liveBytes = position.lengths.values.reduce(0, +)
+    }
 }

@@ -48,7 +48,7 @@ extension WriteAheadLog {
             guard let last = position.prepared.popLast() else { return false }
             position.nextSequence = last.sequence
             position.lengths[last.sequence] = nil
-            countFiles()
+            status.countFiles(at: position)
             isTruncationDue = true
         }
         submit(.open(path: path(position.nextSequence), [.write, .headOnly]), .truncating)

@@ -17,7 +17,7 @@ extension WriteAheadLog {
         if let released = reusing { position.lengths[released] = nil }
         reusing = nil
         position.lengths[file.sequence] = file.length
-        countFiles()
+        status.countFiles(at: position)
         setStatus(\.diskFull, batchWithoutSpace != nil)
         recycle()
         requestPreparation()
@@ -57,7 +57,7 @@ extension WriteAheadLog {
         removing = []
         // Other processes may take the freed space. Only the next attempt to prepare a file shows that there is room.
         status.diskFull = batchWithoutSpace != nil || status.diskFull && needsPreparedFile
-        countFiles()
+        status.countFiles(at: position)
         guard failure == nil else { return }
         recycle()
         handlers.durable([], status)
@@ -78,11 +78,6 @@ extension WriteAheadLog {
         status.diskFull = true
         handlers.durable([], status)
         handlers.remove(removing, Self.retryNanoseconds)
-    }
-
-    func countFiles() {
-        status.files = position.lengths.count
-        status.liveBytes = position.lengths.values.reduce(0, +)
     }
 
     /// Releases files, now that the batch with the `filesReleased` record is durable.
@@ -193,7 +188,7 @@ extension WriteAheadLog {
         position.nextSequence = position.prepared.first?.sequence ?? position.nextSequence
         for file in position.prepared { position.lengths[file.sequence] = nil }
         position.prepared.removeAll()
-        countFiles()
+        status.countFiles(at: position)
     }
 
     private func waitForFile() {

@@ -116,7 +116,7 @@ public final class WriteAheadLog {
     var started = false
 
     /// Sizes, counts and problems of the log.
-    public internal(set) var status = WALStatus()
+    public internal(set) var status: WALStatus
     /// Why the log has failed; `nil` while it works.
     public internal(set) var failure: StorageError?
     /// Whether the log has closed all its files, after `stop` or a failure.
@@ -140,8 +140,7 @@ public final class WriteAheadLog {
         contents = start.position.contents
         sealed = start.position.resumption?.sealed ?? true
         builder = WALBatchBuilder(capacity: settings.batchLimit + WALFormat.blockBytes)
-        countFiles()
-        status.lastBatch = start.lastBatch
+        status = start.status
     }
 
     /// Opens the file to continue in, and requests prepared files.
