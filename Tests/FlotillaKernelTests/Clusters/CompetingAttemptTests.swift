@@ -45,6 +45,24 @@ import Testing
         #expect(try fleet.tryStart(id: 2, on: [1, 2, 3, 4], .named)?.started != nil)
     }
 
+    @Test func `a node that cannot reach the leader of the other attempt does not abandon the cluster`() throws {
+        let fleet = try fleet(withAttemptsOn: [[1], [2, 3, 4]])
+        fleet.cut(fleet[1], fleet[2])
+        let loser = try fleet.beginStart(id: 1, on: [1, 2, 3, 4], .named)
+        try #require(fleet.run { fleet[1].kernel.starts.values.first?.refusals.count == 2 })
+        try #require(try fleet.tryStart(id: 1, on: [2, 1, 3, 4], .named)?.started != nil)
+        #expect(try fleet.add(7, at: 2) == 7)
+        #expect(fleet.answer(to: loser)?.failure?.code == .timeout)
+        fleet.heal()
+        #expect(fleet.run { fleet.isWhole(on: [1, 2, 3, 4]) })
+    }
+
+    @Test func `the refusal has the text that earlier releases send`() {
+        let cluster = ClusterID(high: 1, low: 1)
+        let released = FlotillaError(.clusterExists, "cluster \(cluster) was started with other members")
+        #expect(ClusterStart.refusalForOtherAttempt(at: cluster) == released)
+    }
+
     @Test func `a repeated request does not abandon a cluster whose other attempt elects a leader`() throws {
         let fleet = try fleet(withAttemptsOn: [[1], [2, 3, 4]])
         let loser = try fleet.beginStart(id: 1, on: [1, 2, 3, 4], .named)

@@ -32,7 +32,7 @@ struct ClusterStart {
     /// Whether a node has not refused for good to host its member. One that is `busy` is asked again.
     func mayHost(_ node: NodeID) -> Bool { refusals[node].map { $0.code == .busy } ?? true }
 
-    /// Whether the cluster is kept when the deadline passes, because these members may still elect a leader.
+    /// Whether the members of this attempt may still elect a leader after the deadline.
     ///
     /// In a resumed start, most refusals prove nothing, because the cluster may have changed its members. However, a node
     /// that hosts a member of another attempt has never voted in this attempt, and neither has a stand-in.

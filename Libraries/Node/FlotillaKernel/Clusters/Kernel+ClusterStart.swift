@@ -322,7 +322,13 @@ extension Kernel {
         {
             return abandon(start, obstacle)
         }
-        start.mayElectLeader ? timeOut(start) : abandon(start, noMajority(for: start))
+        start.mayElectLeader || isSuperseded(start) ? timeOut(start) : abandon(start, noMajority(for: start))
+    }
+
+    /// Whether another attempt has created the cluster, and has removed or replaced this node's member.
+    private func isSuperseded(_ start: ClusterStart) -> Bool {
+        guard let server = servers[start.request.cluster] else { return false }
+        return server.core.isRemoved || start.request.initial.member(server.uid) == nil
     }
 
     /// Answers that the cluster has no leader yet. The cluster stays, since it may have one at any moment.
