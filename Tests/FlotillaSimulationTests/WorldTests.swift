@@ -57,7 +57,7 @@ struct WorldTests {
         var members = try #require(world.leader(of: 0)).server.core.configuration
         #expect(world.hasGoodMajority(members, without: 2))
 
-        // Of the two voters before the move, one is lost. The cluster needs both, although the move ends that need.
+        // The configuration before the move has two voters, and has no majority without the old member.
         members.move = ClusterConfiguration.Move(old: members.members[2].uid, new: members.members[1].uid)
         try #require(members.sharedSeat != nil)
         #expect(!world.hasGoodMajority(members, without: 2))

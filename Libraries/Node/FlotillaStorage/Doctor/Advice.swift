@@ -10,7 +10,7 @@ enum Advice {
         + "this node's members from their clusters and add them again with an empty data directory."
     /// Data of a server is missing.
     static let server =
-        "If the cluster has other intact members, start the node: the member is repaired or replaced with their data. "
+        "If a majority of the cluster's voters is intact, start the node: the cluster repairs or replaces the member. "
         + "Otherwise, keep the files, and restore a copy of the member's directory that was made after the node last "
         + "stopped."
     /// A damaged checkpoint.
