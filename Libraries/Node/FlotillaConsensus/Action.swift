@@ -1,60 +1,65 @@
 import FlotillaWire
 
-/// What the caller must do for a server.
+/// An operation that a `RaftServer` asks its caller to perform, or a state change that it reports.
 public enum Action: Equatable, Sendable {
-    /// Send a message. For an `appendEntries` with a count above zero, attach that many entries, the first one after
-    /// its previous index.
+    /// Send a message. For an `appendEntries` message with a count above zero, attach that many log entries, starting
+    /// after the message's previous index.
     case send(ConsensusMessage, to: ServerUID)
-    /// Write term and vote to the log on disk, in order with all other writes of this server. Step `hardStateDurable`
+    /// Write the term and vote to disk, in order with all other writes of this member. Report `Event.hardStateDurable`
     /// once they are durable.
     case persistHardState(HardState)
-    /// Remove the entries from this index on. Later appends belong to `epoch`.
+    /// Remove the log entries from this index on. Label later appends with `epoch`, so that their durability notices
+    /// can be told apart from those of the removed entries.
     case truncate(from: LogIndex, epoch: LogEpoch)
-    /// Append the entries of the current event, without the first `skip`, which the log has already. The write belongs
-    /// to `logEpoch`.
+    /// Append the entries of the current `appendEntries` event, except for the first `skip` entries, which the log
+    /// already contains. Label the write with `RaftServer.logEpoch`.
     case accept(skip: Int)
-    /// Append a noop of the server's term at this index.
+    /// Append a no-op entry with the member's current term at this index.
     case appendNoop(index: LogIndex)
-    /// Append this configuration, in the server's term, at this index.
+    /// Append a configuration entry with the member's current term at this index.
     case appendConfiguration(index: LogIndex, ClusterConfiguration)
-    /// Offer this member a snapshot and send it on request. Step `snapshotEnded` when that has ended.
+    /// Offer a snapshot to the given member, and send the snapshot if the member requests it. Report
+    /// `Event.snapshotEnded` when the transfer has finished or failed.
     case sendSnapshot(to: ServerUID)
-    /// Read the entries from this index on from disk, then step `entriesFetched`. Repeated until they are in memory.
+    /// Read the log entries from this index on from disk, then report `Event.entriesFetched`. The action is repeated
+    /// until the entries are in memory.
     case fetchEntries(from: LogIndex)
-    /// The leader offers a snapshot that goes beyond the local commit index. Request it, and step `snapshotInstalled`
-    /// once all of it is durable.
+    /// Request the snapshot that the leader has offered, which extends beyond the local commit index. Report
+    /// `Event.snapshotInstalled` once the whole snapshot is durable.
     case wantSnapshot(index: LogIndex, term: Term, from: ServerUID)
-    /// Drop the whole log: a snapshot replaces it. The next entry follows this index and belongs to `epoch`.
+    /// Discard the whole log, because a snapshot replaces it. The next entry follows this index, and later appends are
+    /// labelled with `epoch`.
     case resetLog(after: LogIndex, epoch: LogEpoch)
-    /// The query may be answered once this index is applied here.
+    /// The linearizable query with this token may be answered once this member has applied `index`.
     case readReady(token: UInt64, index: LogIndex)
-    /// No leader has confirmed the query. It must be tried again, perhaps on another server.
+    /// No leader has confirmed a read index for the query with this token. The query must be retried, possibly on
+    /// another member.
     case readAborted(token: UInt64)
-    /// The leader sent an entry that contradicts a committed one; the message was dropped. This never happens while
-    /// every member keeps what it has acknowledged.
+    /// The leader sent an entry that conflicts with a committed entry, so the message was dropped. This cannot happen
+    /// as long as no member loses entries that it has acknowledged.
     case contradicted(index: LogIndex)
-    /// The server's role has changed.
+    /// The member's role has changed.
     case roleChanged(Role)
-    /// The leader or the term has changed; `nil` when no leader is known.
+    /// The leader or the term has changed. The leader is `nil` if no leader is known.
     case leaderChanged(ServerUID?, term: Term)
-    /// A leadership transfer to a server has ended, or was refused.
+    /// A leadership transfer to the given member has completed, has failed or was rejected.
     case transferEnded(to: ServerUID, TransferOutcome)
 }
 
-/// A list of actions, collected over one or more steps.
+/// The actions that a `RaftServer` has produced in one or more steps.
 public struct Actions: Sendable {
     /// The actions, in the order in which they must be carried out.
     public private(set) var list: [Action] = []
 
     public init() {}
 
-    /// Whether the list has nothing but messages to send.
+    /// Whether every action in the list is a `send`.
     public var areMessages: Bool { list.allSatisfy { if case .send = $0 { true } else { false } } }
 
     /// Appends an action.
     public mutating func append(_ action: Action) { list.append(action) }
 
-    /// Empties the list once its actions are carried out.
+    /// Empties the list. Call this method after performing the actions.
     public mutating func removeAll(keepingCapacity: Bool = false) {
         guard keepingCapacity else { return list.removeAll() }
         // For the one or two actions of a step, this is several times faster than `removeAll`.

@@ -1,27 +1,34 @@
 import FlotillaWire
 
-/// The configurations in a log, from the last committed one on. Each is in force as soon as it is appended. If it is
-/// truncated, the one before it is in force again (Ongaro and Ousterhout 2014, section 6).
+/// The cluster configurations in a Raft log, starting with the last committed configuration.
+///
+/// A configuration takes effect as soon as it is appended. If its entry is truncated, the previous configuration takes
+/// effect again (Ongaro and Ousterhout 2014, section 6).
 struct ConfigurationHistory: Sendable {
     typealias Item = (index: LogIndex, configuration: ClusterConfiguration)
 
-    /// Ascending by index, never empty.
+    /// The configurations in ascending order of log index. Never empty.
     private(set) var items: [Item] { didSet { isSingle = items.count == 1 } }
-    /// Whether there is only one item. Each commit asks that, and need not fetch the array from memory.
+    /// Whether `items` has exactly one element. Cached so that the check on every commit does not load the array from
+    /// memory.
     private var isSingle = false
 
-    /// - Parameter commitIndex: the commit index at the start. A later configuration may be truncated. If there is no
-    ///   earlier one, that leaves a configuration without members.
+    /// Creates a history from the configurations in a recovered log.
+    ///
+    /// If no configuration is at or before `commitIndex`, an empty configuration is inserted at index 0. It takes
+    /// effect if all the uncommitted configurations are truncated.
+    ///
+    /// - Parameter commitIndex: The commit index at startup.
     init(_ items: [Item], commitIndex: LogIndex) {
         let hasBase = items.first.map { $0.index <= commitIndex } ?? false
         self.items = (hasBase ? [] : [(index: .zero, configuration: ClusterConfiguration(members: []))]) + items
         isSingle = self.items.count == 1
     }
 
-    /// The configuration in force, with the index of its entry.
+    /// The configuration in effect, with the index of its log entry.
     var latest: Item { items[items.count - 1] }
 
-    /// The configuration before the latest; the latest if there is no other.
+    /// The configuration before the latest, or the latest configuration if there is no other.
     var previous: ClusterConfiguration { items[max(0, items.count - 2)].configuration }
 
     /// The last configuration at or before `commitIndex`.
@@ -35,18 +42,18 @@ struct ConfigurationHistory: Sendable {
         items.append((index: index, configuration: configuration))
     }
 
-    /// Removes the configurations from `index` on, except the oldest one, which is committed.
+    /// Removes the configurations from `index` on. The oldest configuration is committed and is never removed.
     ///
-    /// - Returns: whether any was removed.
+    /// - Returns: Whether any configuration was removed.
     mutating func truncate(from index: LogIndex) -> Bool {
         let count = items.count
         while items.count > 1, latest.index >= index { items.removeLast() }
         return items.count < count
     }
 
-    /// Forgets configurations that can't return, since a later one is committed.
+    /// Removes the configurations that can never take effect again because a later configuration is committed.
     ///
-    /// - Returns: whether there were any.
+    /// - Returns: Whether any configuration was removed.
     mutating func forget(before commitIndex: LogIndex) -> Bool {
         if isSingle { return false }
         let count = items.count
@@ -54,6 +61,6 @@ struct ConfigurationHistory: Sendable {
         return items.count < count
     }
 
-    /// Whether any of the configurations names a server.
+    /// Whether any of the configurations contains the member `uid`.
     func names(_ uid: ServerUID) -> Bool { items.contains { $0.configuration.member(uid) != nil } }
 }

@@ -1,7 +1,7 @@
 import FlotillaWire
 
 extension ConsensusMessage {
-    /// The sender's term, or the term that a pre-vote asks for.
+    /// The term in the message: the sender's current term or, for a pre-vote, the term of the proposed election.
     var term: Term {
         switch self {
         case .appendEntries(let message): message.term

@@ -1,31 +1,34 @@
 import FlotillaWire
 
-/// Tracks how much of a server's log is durable, although durable notices may be older than a truncation.
+/// Tracks how much of a member's log is durable, allowing for durability notices that were issued before a truncation.
 ///
-/// A notice says that the entries appended in an epoch are on disk through an index. If the log has since been
-/// truncated and has grown again, other entries stand at those indexes, and the notice must not confirm them. So each
-/// truncation begins a new epoch, and an older notice confirms only what no later truncation has touched.
+/// A notice reports that appended entries are on disk through some index. If the log has since been truncated and has
+/// grown again, those indexes hold different entries, which the notice must not confirm. Each truncation therefore
+/// increments a counter, the *epoch*, and each notice carries the epoch of its write. A notice from an earlier epoch
+/// confirms only the entries that no later truncation has removed.
 public struct DurableLog: Hashable, Sendable {
     private struct Truncation: Hashable, Sendable {
         var epoch: LogEpoch
         var from: LogIndex
     }
 
-    /// How many truncations are remembered. A notice older than all of them confirms nothing.
+    /// The maximum number of truncations that are tracked. A durability notice that predates a truncation that is no
+    /// longer tracked is ignored.
     private static let truncationsMax = 64
 
-    /// The epoch of the next appends. Rises with each truncation.
+    /// The epoch with which new appends are labelled. Each truncation of the log increments the epoch.
     public private(set) var epoch: LogEpoch = .zero
     /// The log is durable through this index.
     public private(set) var index: LogIndex
-    /// Ascending in epoch and in index. A truncation replaces earlier ones at or after its index.
+    /// Past truncations, in ascending order of both epoch and index. A new truncation replaces the earlier truncations
+    /// at or after its index.
     private var truncations: [Truncation] = []
     private var oldestKnownEpoch: LogEpoch = .zero
 
-    /// A log that is durable through `index`.
+    /// Creates a tracker for a log that is durable through `index`.
     ///
-    /// - Parameter epoch: the first epoch. Notices of earlier ones confirm nothing; they belong to an earlier run of
-    ///   the server in this process.
+    /// - Parameter epoch: The initial epoch. Durability notices from earlier epochs are ignored, because they belong to
+    ///   an earlier run of the member in this process.
     public init(index: LogIndex, epoch: LogEpoch = .zero) {
         self.index = index
         self.epoch = epoch

@@ -1,17 +1,19 @@
 import FlotillaWire
 
-/// The connections over which a leader sends entries. Other clusters share them.
+/// Flow control for the connections over which a leader sends entries to its followers. The connections are shared with
+/// other clusters.
 package protocol FollowerLinks {
-    /// How many bytes of entries a follower may be sent now. The last entry may exceed that.
+    /// Returns how many bytes of entries may be sent to a follower now. The last entry sent may exceed this limit.
     ///
-    /// - Parameter isProbe: whether the follower has not accepted a message yet.
+    /// - Parameter isProbe: Whether the leader is still probing for the index at which the follower's log matches.
     func allowance(for follower: ServerUID, isProbe: Bool) -> Int
 
-    /// The allowance is used up, and the entries from `next` on are to be sent. The caller has the leader flush again when there is room.
+    /// Called when the entries from `next` on cannot be sent because the follower's allowance is exhausted. The
+    /// implementation must make the leader flush again when the connection has capacity.
     func waitForCapacity(for follower: ServerUID, next: LogIndex)
 }
 
-/// Connections that take everything.
+/// A `FollowerLinks` implementation that never limits how much is sent.
 struct UnlimitedLinks: FollowerLinks {
     func allowance(for follower: ServerUID, isProbe: Bool) -> Int { .max }
     func waitForCapacity(for follower: ServerUID, next: LogIndex) {}

@@ -1,21 +1,22 @@
-/// A point on the caller's monotonic clock. The consensus has no clock of its own.
+/// A point in time on the caller's monotonic clock. The consensus module never reads a clock itself.
 public struct Instant: Hashable, Comparable, Sendable, CustomStringConvertible {
-    /// Nanoseconds since an arbitrary point, which is the same for all calls.
+    /// Nanoseconds since an arbitrary origin. All instants passed to a `RaftServer` must use the same origin.
     public var nanoseconds: UInt64
 
-    /// The instant that many nanoseconds after the clock's zero.
+    /// Creates the instant that is `nanoseconds` after the clock's origin.
     @inlinable
     public init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
 
-    /// The zero of the clock.
+    /// The origin of the clock.
     @inlinable
     public static var zero: Instant { Instant(nanoseconds: 0) }
 
-    /// Orders by time.
+    /// Returns whether `left` is earlier than `right`.
     @inlinable
     public static func < (left: Instant, right: Instant) -> Bool { left.nanoseconds < right.nanoseconds }
 
-    /// The instant `duration` later. A negative duration counts as zero; the sum stops at the largest instant.
+    /// Returns the instant that is `duration` after `left`. A negative duration is treated as zero, and the sum
+    /// saturates at the largest instant.
     @inlinable
     public static func + (left: Instant, duration: Duration) -> Instant {
         let (sum, overflow) = left.nanoseconds.addingReportingOverflow(duration.wholeNanoseconds)
@@ -29,15 +30,16 @@ public struct Instant: Hashable, Comparable, Sendable, CustomStringConvertible {
         return .nanoseconds(Int64(clamping: difference))
     }
 
-    /// Nanoseconds with their unit.
+    /// The number of nanoseconds followed by the unit, for example `1500 ns`.
     public var description: String { "\(nanoseconds) ns" }
 }
 
 extension Duration {
-    /// Whole nanoseconds: zero for a negative duration, at most `UInt64.max`.
+    /// The duration in whole nanoseconds, clamped to the range from zero to `UInt64.max`.
     @inlinable
     public var wholeNanoseconds: UInt64 {
-        // Durations up to 18 seconds fit into 64 bits, and nearly all do. The general case costs ten times as much.
+        // Fast path: the attoseconds of a duration of up to 18 seconds fit into 64 bits, which covers nearly all
+        // durations. The general case is ten times slower.
         if let short = UInt64(exactly: attoseconds) { return short / 1_000_000_000 }
         let (seconds, attoseconds) = components
         guard seconds >= 0, attoseconds >= 0 else { return 0 }

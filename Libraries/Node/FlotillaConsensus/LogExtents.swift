@@ -1,9 +1,11 @@
 import FlotillaWire
 
-/// The lengths of a log's entries, which the leader needs to fill its messages.
+/// Provides the sizes of log entries, so that a leader can decide how many entries to put into each message.
 public protocol LogExtents {
-    /// How many entries from `first` on fit into `bytes`, without going past `last`. At least one entry always fits.
+    /// Finds the longest range of entries that starts at `first`, ends at or before `last` and fits into `bytes`. The
+    /// range always includes the first entry, however large.
     ///
-    /// - Returns: the last of them and their size; `nil` if the first one must be read from disk.
+    /// - Returns: The last index of the range and the range's size in bytes, or `nil` if the first entry must be read
+    ///   from disk.
     func extent(from first: LogIndex, through last: LogIndex, bytes: Int) -> (through: LogIndex, bytes: Int)?
 }

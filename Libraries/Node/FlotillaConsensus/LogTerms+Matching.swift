@@ -1,13 +1,13 @@
 import FlotillaWire
 
 extension LogTerms {
-    /// How many of some other entries this log has already, counted from the first. Everything up to the base is
-    /// committed, so every log has it.
+    /// Returns how many of the received entries, counted from the first, this log already contains. Entries at or
+    /// before `baseIndex` are committed, so they are assumed to match.
     ///
     /// - Parameters:
-    ///   - previous: the index before the first entry. Not after the end of this log.
-    ///   - newRuns: the terms of the entries; they begin right after `previous`.
-    ///   - last: the index of the last entry.
+    ///   - previous: The index before the first received entry. Must not be after the end of this log.
+    ///   - newRuns: The terms of the received entries, starting directly after `previous`.
+    ///   - last: The index of the last received entry.
     func sharedCount(after previous: LogIndex, _ newRuns: [TermRun], through last: LogIndex) -> Int {
         guard last > baseIndex else { return last - previous }
         var index = max(previous, baseIndex).next
@@ -23,12 +23,12 @@ extension LogTerms {
         return last - previous
     }
 
-    /// The last index at or before `index` whose term is at most `term`. That is at least the base, unless `index`
-    /// itself is before it.
+    /// Returns the last index at or before `index` whose term is at most `term`. The result is at least `baseIndex`,
+    /// unless `index` is lower than `baseIndex`.
     ///
-    /// Terms never fall within a log, so every later index through `index` has a higher term, and can't match a log
-    /// that has `term` at `index`. This way the search costs one step a term, not one an entry (Ongaro and Ousterhout
-    /// 2014, end of section 5.3).
+    /// Terms never decrease within a log, so every entry after the result through `index` has a higher term and cannot
+    /// match a log that has `term` at `index`. Conflict resolution therefore takes one step per term instead of one
+    /// step per entry (Ongaro and Ousterhout 2014, end of section 5.3).
     func lastIndex(notAfter index: LogIndex, termAtMost term: Term) -> LogIndex {
         var index = min(index, lastIndex)
         for run in runs.reversed() where run.first <= index {

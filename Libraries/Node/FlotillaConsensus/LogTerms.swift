@@ -1,13 +1,13 @@
 import FlotillaWire
 
-/// Consecutive entries of one term. A run ends where the next one begins.
+/// A sequence of consecutive log entries with the same term. A run ends where the next run begins.
 public struct TermRun: Hashable, Sendable {
     /// The index of the first entry.
     public var first: LogIndex
-    /// The term of all entries.
+    /// The term of every entry in the run.
     public var term: Term
 
-    /// A run that begins at `first`.
+    /// Creates a run of entries with `term` that begins at index `first`.
     @inlinable
     public init(first: LogIndex, term: Term) {
         self.first = first
@@ -15,34 +15,38 @@ public struct TermRun: Hashable, Sendable {
     }
 }
 
-/// The terms of all entries of a log, stored as runs. This is all that consensus needs to know of a log. It takes a few
-/// words however long the log is, so comparing logs and granting votes never needs the disk.
+/// The terms of all entries of a log, run-length encoded.
+///
+/// The consensus algorithm needs only the terms of the entries. They take little memory however long the log is, so
+/// comparing logs and granting votes never requires a disk read.
 public struct LogTerms: Hashable, Sendable {
-    /// The index before the first entry: zero, or the last compacted one.
+    /// The index before the first entry: the last compacted index, or zero if the log has never been compacted.
     public private(set) var baseIndex: LogIndex
-    /// The term at the base.
+    /// The term of the entry at `baseIndex`.
     public private(set) var baseTerm: Term
-    /// The runs after the base, ascending in index and in term. The first one begins right after the base.
+    /// The runs of entries with equal terms, in ascending order of index and term. The first run begins directly after
+    /// `baseIndex`.
     public private(set) var runs: [TermRun] = [] { didSet { lastRun = runs.last } }
-    /// The last of `runs`. Most questions are about it, and need not fetch the array from memory.
+    /// A copy of `runs.last`. Most lookups concern the last run, and the copy saves them from loading the array from
+    /// memory.
     private var lastRun: TermRun?
-    /// The index of the last entry, or the base if there is none.
+    /// The index of the last entry, or `baseIndex` if the log is empty.
     public private(set) var lastIndex: LogIndex
 
-    /// An empty log after a base.
+    /// Creates an empty log whose first entry will follow `baseIndex`.
     public init(baseIndex: LogIndex = .zero, baseTerm: Term = .zero) {
         self.baseIndex = baseIndex
         self.baseTerm = baseTerm
         lastIndex = baseIndex
     }
 
-    /// The term of the last entry, or of the base if there is none.
+    /// The term of the last entry, or `baseTerm` if the log is empty.
     public var lastTerm: Term { lastRun?.term ?? baseTerm }
 
-    /// Whether there is no entry after the base.
+    /// Whether the log has no entry after `baseIndex`.
     public var isEmpty: Bool { runs.isEmpty }
 
-    /// The term at `index`; `nil` before the base and after the end.
+    /// Returns the term at `index`, or `nil` if `index` is before `baseIndex` or after `lastIndex`.
     public func term(at index: LogIndex) -> Term? {
         guard index >= baseIndex, index <= lastIndex else { return nil }
         guard index > baseIndex else { return baseTerm }
@@ -50,15 +54,15 @@ public struct LogTerms: Hashable, Sendable {
         return runs[position(of: index)].term
     }
 
-    /// The first index of a term; `nil` if no entry after the base has it.
+    /// Returns the index of the first entry with `term`, or `nil` if no entry after `baseIndex` has that term.
     public func firstIndex(of term: Term) -> LogIndex? {
         runs.last { $0.term == term }?.first
     }
 
-    /// The last index whose term is at most `term`; the base if there is none.
+    /// Returns the last index whose term is at most `term`, or `baseIndex` if there is no such entry.
     public func lastIndex(termAtMost term: Term) -> LogIndex { lastIndex(notAfter: lastIndex, termAtMost: term) }
 
-    /// Appends entries of one term, which must not be lower than the last one.
+    /// Appends `count` entries with `term`, which must not be lower than `lastTerm`.
     public mutating func append(count: Int, term: Term) {
         precondition(count > 0 && term >= lastTerm, "\(count) entries of term \(term) behind \(self)")
         if lastRun?.term != term { runs.append(TermRun(first: lastIndex.next, term: term)) }
@@ -76,7 +80,7 @@ public struct LogTerms: Hashable, Sendable {
         }
     }
 
-    /// Removes the entries from `index` on. It must be after the base.
+    /// Removes the entries from `index` on. `index` must be greater than `baseIndex`.
     public mutating func truncate(from index: LogIndex) {
         precondition(index > baseIndex, "truncation of \(self) from \(index), at or before its base")
         guard index <= lastIndex else { return }
@@ -84,7 +88,8 @@ public struct LogTerms: Hashable, Sendable {
         lastIndex = index.previous
     }
 
-    /// Makes `index` the base and forgets the terms up to it. Does nothing if the base is there already, or further.
+    /// Discards the entries through `index`, which becomes the new `baseIndex`. Does nothing if `index` is at or before
+    /// `baseIndex`.
     public mutating func compact(through index: LogIndex) {
         guard index > baseIndex else { return }
         precondition(index <= lastIndex, "compaction of \(self) through \(index), behind its end")
@@ -96,7 +101,8 @@ public struct LogTerms: Hashable, Sendable {
         if !isWhole { runs[0].first = index.next }
     }
 
-    /// The position of the run that contains `index`, which must be an entry after the base.
+    /// Returns the position in `runs` of the run that contains `index`, which must be the index of an entry after
+    /// `baseIndex`.
     func position(of index: LogIndex) -> Int {
         var low = 0
         var high = runs.count - 1
@@ -108,14 +114,14 @@ public struct LogTerms: Hashable, Sendable {
         return low
     }
 
-    /// The last index of the run at a position.
+    /// Returns the last log index of `runs[position]`.
     func end(ofRunAt position: Int) -> LogIndex {
         position + 1 < runs.count ? runs[position + 1].first.previous : lastIndex
     }
 }
 
 extension LogTerms: CustomStringConvertible {
-    /// For example `[1...3 of term 1, 4...5 of term 4]`.
+    /// The index range of each term, for example `[1...3 of term 1, 4...5 of term 4]`.
     public var description: String {
         let base = baseIndex == .zero ? [] : ["base \(baseIndex) of term \(baseTerm)"]
         let parts = runs.indices.map { "\(runs[$0].first)...\(end(ofRunAt: $0)) of term \(runs[$0].term)" }

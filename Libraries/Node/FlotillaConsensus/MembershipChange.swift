@@ -1,28 +1,28 @@
 import FlotillaWire
 
-/// A membership change. It adds, removes or replaces one server (Ongaro 2014, chapter 4).
+/// A membership change, which adds, removes or replaces one member (Ongaro 2014, chapter 4).
 public enum MembershipChange: Equatable, Sendable {
-    /// Adds a member, or changes the role of a member with the same name and identity. The leader sets the target of a
-    /// promotable learner: the end of its log.
+    /// Adds a member, or changes the role of the existing member with the same name and ID. For a promotable learner,
+    /// the leader records its own last index as the index that the learner must reach before promotion.
     case add(Member)
-    /// Removes the member with this identity.
+    /// Removes the member with this ID.
     case remove(ServerUID)
-    /// Replaces a member whose storage is lost by a learner of the same name. Only one voter changes, so this is a
-    /// single change, and no leader can fail halfway.
+    /// Replaces a member whose storage is lost with a learner of the same name. At most one voter changes, so one
+    /// configuration entry suffices, and a leader failure cannot leave the replacement half done.
     case replace(ServerUID, by: Member)
-    /// Adds a learner that is to take the place of a member. The caller promotes the one and removes the other. A cluster
-    /// has one move at a time, and needs `FormatLevel.moves` for it.
+    /// Adds a learner that will replace an existing member. The caller later promotes the learner and removes the old
+    /// member. Requires `FormatLevel.moves`, and a cluster can have only one move in progress.
     case move(ServerUID, to: Member)
-    /// Raises the cluster's format level. The members stay as they are.
+    /// Upgrades the cluster's format level without changing the members.
     case raiseLevel(FormatLevel)
 }
 
-/// Why the members were not changed. Nothing was appended.
+/// The reason why a membership change was rejected. No entry was appended to the log.
 public enum MembershipRefusal: Error, Equatable, Sendable {
-    /// The server does not lead. Names the leader, if known.
+    /// This member is not the leader. `leader` is the current leader, if known.
     case notLeader(leader: ServerUID?)
-    /// Not now: the previous change or the noop of this leader's term is not committed yet, or a leadership transfer is
-    /// under way.
+    /// The change is not permitted yet, for example because the previous change or the no-op entry of the leader's term
+    /// is not committed, or because a leadership transfer is in progress.
     case notPermitted
     /// The cluster is being deleted.
     case ending
@@ -58,10 +58,12 @@ extension ClusterConfiguration {
             try changed.add(new, target: target)
             changed.move = Move(old: uid, new: new.uid)
         case .raiseLevel(let level):
-            // The level decides how the votes of an open move count.
+            // Reject an upgrade during a move, because the format level determines how the votes of the move's old and
+            // new member are counted.
             guard move == nil || level <= formatLevel else { throw .notPermitted }
             changed.formatLevel = max(formatLevel, level)
-            // A private store that already has this level stays without an intent.
+            // Pin the cluster only when it is upgraded from below `.healing`. A private (single-node) store that is
+            // already at that level must remain without an `intent`.
             if formatLevel < .healing { changed.pin() }
         }
         guard changed.members.contains(where: \.isVoter) else { throw .lastVoter }
@@ -83,7 +85,8 @@ extension ClusterConfiguration {
         }
         let old = members[position]
         guard old.id == new.id, old.uid == new.uid, old.role != new.role else { throw .alreadyMember }
-        // A promotable learner is to become a voter, so adding a voter again as one must not take its vote away.
+        // Adding an existing voter again as a promotable learner must not demote the voter. Only a permanent non-voter
+        // can become promotable.
         guard !new.isPromotable || old.role == .nonVoter else { throw .alreadyMember }
         members[position].role = new.role
     }

@@ -1,8 +1,9 @@
 import FlotillaWire
 
-/// The messages with entries that a follower has not answered yet.
+/// The `AppendEntries` messages with entries that a follower has not acknowledged yet.
 ///
-/// Mostly there is one at most. So the newest is stored by itself, and the array is seldom fetched from memory.
+/// Usually at most one message is in flight. The newest message is therefore stored inline, so that the array of older
+/// messages is rarely loaded from memory.
 struct MessagesInFlight: Hashable, Sendable {
     /// The last index and the size of a message.
     struct Message: Hashable, Sendable {
@@ -10,12 +11,12 @@ struct MessagesInFlight: Hashable, Sendable {
         var bytes: Int
     }
 
-    /// The index in it is zero if there is no message.
+    /// The most recently sent message. Its `through` index is zero if no message is in flight.
     private var newest = Message(through: .zero, bytes: 0)
-    /// The others, oldest first.
+    /// The messages sent before `newest`, oldest first.
     private var older: [Message] = []
     private var hasOlder = false
-    /// The size of all messages.
+    /// The total size of all messages in flight, in bytes.
     private(set) var bytes = 0
 
     var isEmpty: Bool { newest.through == .zero }
@@ -26,7 +27,7 @@ struct MessagesInFlight: Hashable, Sendable {
     /// All messages, oldest first.
     var all: [Message] { isEmpty ? [] : older + [newest] }
 
-    /// Adds a message that ends after all others.
+    /// Records a sent message. Its last index, `index`, must be higher than that of every other message in flight.
     mutating func append(through index: LogIndex, bytes added: Int) {
         if !isEmpty {
             older.append(newest)

@@ -1,38 +1,40 @@
 import FlotillaWire
 
-/// What a server knows about another member of its cluster.
+/// The state that a `RaftServer` keeps about another member of its cluster.
 struct Peer: Hashable, Sendable {
-    /// The member's identity.
+    /// The peer's member ID.
     let uid: ServerUID
-    /// Whether it is a voter in the latest configuration.
+    /// Whether the peer is a voter in the latest configuration.
     var isVoter: Bool
-    /// Whether the connection to its node works in both directions.
+    /// Whether the connection to the peer's node works in both directions.
     var isUp: Bool
-    /// On a leader: whether this member has confirmed its leadership of this term since the connection came up.
+    /// On a leader: whether the peer has acknowledged this leader's current term since the connection to the peer was
+    /// established.
     var isHeard = false
-    /// On a pre-candidate or candidate: whether this member has granted the current request.
+    /// On a pre-candidate or candidate: whether the peer has granted the current pre-vote or vote request.
     var hasGranted = false
-    /// Whether its vote counts in this server's latest election (`RaftServer.passGate`).
+    /// Whether the peer's vote counts in the local member's latest election. `RaftServer.passGate` can restrict which
+    /// votes count.
     var isInElectorate = true
-    /// The last term in which this member voted for this server.
+    /// The last term in which the peer voted for the local member.
     var lastVoteTerm = Term.zero
-    /// On a leader: the replication to this member.
+    /// On a leader: the state of log replication to the peer.
     var progress: Progress
 }
 
-/// What overviews show about another member.
+/// A read-only summary of a member's view of one of its peers.
 public struct PeerOverview: Hashable, Sendable {
-    /// The member's identity.
+    /// The peer's member ID.
     public var uid: ServerUID
-    /// Whether it is a voter.
+    /// Whether the peer is a voter.
     public var isVoter: Bool
-    /// Whether the connection to its node is up.
+    /// Whether the connection to the peer's node is up.
     public var isUp: Bool
-    /// Whether it has confirmed this leader since the connection came up.
+    /// Whether the peer has acknowledged this leader since the connection to the peer was established.
     public var isHeard: Bool
-    /// How the leader sends to it.
+    /// How the leader currently replicates to the peer.
     public var state: ReplicationState
-    /// Its log is known to match the leader's through this index, durably.
+    /// The highest index through which the peer's log is known to be durable and to match the leader's log.
     public var match: LogIndex
     /// The next index to send.
     public var next: LogIndex

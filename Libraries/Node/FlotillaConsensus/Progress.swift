@@ -1,31 +1,34 @@
 import FlotillaWire
 
-/// What a leader knows about one follower's log, and what is in flight to it.
+/// A leader's record of one follower's replication progress and of the messages in flight to that follower.
 struct Progress: Hashable, Sendable {
-    /// How the leader sends at the moment.
+    /// How the leader currently replicates to the follower.
     private(set) var state: ReplicationState = .probe
-    /// The next index to send: above `match`, and no further than the one after the end of the leader's log. While
-    /// probing, only the follower's replies move it.
+    /// The next index to send. Always greater than `match`, and at most the leader's last index plus one. In the
+    /// `probe` state, sending does not advance this index; only the follower's replies change it.
     private(set) var next: LogIndex
-    /// The follower's log is known to match the leader's through this index, durably. Never falls within a term.
+    /// The highest index through which the follower's log is known to be durable and to match the leader's log. Never
+    /// decreases within a term.
     private(set) var match: LogIndex = .zero
     /// The highest commit index that was sent.
     private(set) var sentCommit: LogIndex = .zero
-    /// Whether a probe carries entries. It does not while the index at which the logs part is only a guess.
+    /// Whether the next probe may carry entries. `false` while the index at which the two logs diverge is only a guess.
     private(set) var probeCarriesEntries = true
     /// Whether a probe is in flight.
     private(set) var isProbing = false
-    /// Whether a message must be sent even if there is nothing to append.
+    /// Whether a probe must be sent even if there are no entries to send.
     private(set) var isProbeDue = true
-    /// Whether the follower must be asked if it has all that was sent.
+    /// Whether the leader must send an empty `AppendEntries` to check that the follower has received all entries sent
+    /// so far.
     private(set) var isQuestionDue = false
-    /// Whether it was asked since the last probe. Only then can a conflict mean that this probe was lost.
+    /// Whether an empty `AppendEntries` has been sent to check on the follower since probing last began. Only in that
+    /// case can a conflict reply mean that the probe was lost.
     private var wasAsked = false
-    /// How often a reply was overdue since `match` has last risen.
+    /// The number of times that a reply was overdue since `match` last increased.
     private var timeouts: UInt8 = 0
-    /// The unanswered messages with entries. All their indexes are above `match`.
+    /// The unacknowledged messages with entries. The last index of each message is greater than `match`.
     private(set) var inFlight = MessagesInFlight()
-    /// When the timeout for the next reply begins; `nil` when none is awaited.
+    /// The start of the timeout for the follower's next reply, or `nil` if no reply is expected.
     private(set) var awaitingSince: Instant?
 
     init(next: LogIndex) { self.next = next }
@@ -33,58 +36,65 @@ struct Progress: Hashable, Sendable {
     /// How many entries were sent and are not known to be durable on the follower.
     var inFlightEntries: Int { inFlight.isEmpty ? 0 : max(0, inFlight.last - match) }
 
-    /// The last index that the follower has if nothing was lost.
+    /// The last index that was sent to the follower. The follower's log reaches this index unless a message was lost.
     var lastSent: LogIndex { max(inFlight.last, next.previous) }
 
-    /// Whether the window allows another message. One message is always allowed.
+    /// Whether another message may be sent without exceeding the limits on unacknowledged bytes and entries. A message
+    /// is always allowed if none is in flight.
     func hasCapacity(bytes: Int, entries: Int) -> Bool {
         inFlight.isEmpty || (inFlight.bytes < bytes && inFlightEntries < entries)
     }
 
-    /// Whether a probe is due or has entries to carry, and none is in flight.
+    /// Whether a probe may be sent now: no probe is in flight, and either a probe is due or there are entries to send.
     func mayProbe(hasEntries: Bool) -> Bool { !isProbing && (isProbeDue || hasEntries) }
 
-    /// Whether the follower has been sent entries that are committed, but not told so.
+    /// Whether the follower has been sent entries that are now committed, but has not yet been sent a commit index that
+    /// covers them.
     func needsCommitNotice(through commit: LogIndex) -> Bool { sentCommit < min(commit, next.previous) }
 
-    /// Whether there may be something to send.
+    /// Whether the leader may have entries, a probe or a commit notice to send to the follower.
     func needsMessage(last: LogIndex, commit: LogIndex) -> Bool {
         next <= last || state != .pipeline || needsCommitNotice(through: commit)
     }
 
-    /// Starts over from what the follower has confirmed, because what was in flight may be lost with its connection.
+    /// Restarts replication in the `probe` state, because the messages in flight may have been lost with the
+    /// connection. Pipelined entries that the follower has not acknowledged are sent again.
     mutating func reset() {
         next = state == .pipeline ? match.next : max(next, match.next)
         timeouts = 0
         becomeProbe(carriesEntries: true)
     }
 
-    /// Has a message sent soon, even if there is nothing to append.
+    /// Schedules a message to the follower, even if there are no entries to send. Does nothing while the follower waits
+    /// for a snapshot.
     mutating func requestProbe() {
         if state == .snapshot { return }
         if awaitingSince == nil { reset() } else { isQuestionDue = true }
     }
 
-    /// A reply is overdue. The entries may only be waiting on a full link, so the follower is asked, and they are not sent
-    /// again. The timeout doubles with every second question, up to 16 times its length.
+    /// Handles an overdue reply by scheduling an empty `AppendEntries` that checks what the follower has received. The
+    /// entries are not sent again, because they may only be queued on a congested connection.
+    ///
+    /// The timeout doubles after every second expiry, up to 16 times its initial length.
     mutating func timedOut(now: Instant) {
         isQuestionDue = true
         timeouts = min(timeouts + 1, 8)
         awaitingSince = now
     }
 
-    /// How often the timeout has doubled.
+    /// The number of times that exponential backoff has doubled the reply timeout.
     var doublings: UInt8 { timeouts / 2 }
 
-    /// Returns to the shortest timeout.
+    /// Resets the reply timeout to its initial length.
     mutating func endBackOff() { timeouts = 0 }
 
-    /// Records a question that was sent.
+    /// Records that the empty `AppendEntries` requested by `isQuestionDue` has been sent.
     mutating func asked() { (isQuestionDue, wasAsked) = (false, true) }
 
-    /// Records a message that was sent.
+    /// Records that an `AppendEntries` message was sent.
     ///
-    /// - Parameter through: its last index, or the one before `next` for a message without entries.
+    /// - Parameter through: The index of the message's last entry, or the index before `next` if the message has no
+    ///   entries.
     mutating func sent(through: LogIndex, bytes: Int, commit: LogIndex, now: Instant) {
         if through >= next { inFlight.append(through: through, bytes: bytes) }
         switch state {
@@ -100,11 +110,12 @@ struct Progress: Hashable, Sendable {
     /// Records a commit notice that was sent.
     mutating func sent(commit: LogIndex) { sentCommit = max(sentCommit, commit) }
 
-    /// Handles a reply that the logs match through `index`. A late reply changes only how long the leader waits.
+    /// Handles a reply that the follower's log matches through `index`. An outdated reply affects only the reply
+    /// timeout.
     ///
-    /// - Parameter base: where the leader's log begins. A follower beyond it needs no snapshot any more, and is probed
-    ///   again.
-    /// - Returns: whether `match` has risen.
+    /// - Parameter base: The last compacted index of the leader's log. A follower that has reached this index no longer
+    ///   needs a snapshot, and is probed again.
+    /// - Returns: Whether `match` has increased.
     mutating func matched(_ index: LogIndex, now: Instant, base: LogIndex) -> Bool {
         let isProgress = index > match
         if isProgress || inFlight.isEmpty { timeouts = 0 }
@@ -126,12 +137,12 @@ struct Progress: Hashable, Sendable {
         return isProgress
     }
 
-    /// Handles a reply that the logs differ after `shared`.
+    /// Handles a reply that the follower's log diverges from the leader's log after `shared`.
     ///
     /// - Parameters:
-    ///   - shared: the highest index at which the logs may match.
-    ///   - isCertain: whether they are known to match there.
-    /// - Returns: whether anything changed. A later reply may have overtaken this one.
+    ///   - shared: The highest index at which the logs may match.
+    ///   - isCertain: Whether the logs are known to match at `shared`.
+    /// - Returns: Whether the state changed. The result is `false` for a reply that a later reply has superseded.
     mutating func conflict(shared: LogIndex, isCertain: Bool) -> Bool {
         let following = max(shared, match).next
         guard following < next || isProbing && wasAsked, state != .snapshot else { return false }
@@ -140,7 +151,8 @@ struct Progress: Hashable, Sendable {
         return true
     }
 
-    /// Sends nothing more until the follower reports progress, or `reset` is called.
+    /// Enters the `snapshot` state, in which no entries are sent until the follower reports progress or `reset` is
+    /// called.
     mutating func awaitSnapshot() {
         becomeProbe(carriesEntries: true)
         isProbeDue = false
@@ -158,12 +170,12 @@ struct Progress: Hashable, Sendable {
     }
 }
 
-/// How a leader sends to a follower.
+/// The mode in which a leader replicates its log to a follower.
 public enum ReplicationState: Hashable, Sendable {
-    /// One message at a time, until the follower has said where the logs match.
+    /// The leader sends one message at a time, until a reply shows where the follower's log matches.
     case probe
-    /// Message after message without waiting for replies, as far as the window allows.
+    /// The leader sends messages without waiting for replies, up to the limits on unacknowledged bytes and entries.
     case pipeline
-    /// No entries: the follower needs a snapshot.
+    /// The leader sends no entries, because the follower needs a snapshot.
     case snapshot
 }

@@ -1,13 +1,13 @@
 import FlotillaWire
 
-/// Why a server does not accept proposals.
+/// The reason why a member rejects a proposal.
 public enum ProposalRefusal: Error, Equatable, Sendable {
-    /// The server does not lead. Names the leader, if known.
+    /// This member is not the leader. `leader` is the current leader, if known.
     case notLeader(leader: ServerUID?)
-    /// The server is transferring leadership to another one.
+    /// The leader is transferring leadership to the given member.
     case transferring(to: ServerUID)
-    /// The server has lost its vote, and leads only until that is committed.
+    /// The leader has been removed or demoted to a non-voter, and remains leader only until that change is committed.
     case retiring
-    /// The log has an entry that ends the cluster. Nothing after that entry is ever applied.
+    /// The log contains an entry that deletes the cluster. No later entry is ever applied.
     case ending
 }

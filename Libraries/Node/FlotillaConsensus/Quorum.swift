@@ -1,12 +1,14 @@
 import FlotillaWire
 
-/// Counts majorities as `ClusterConfiguration.hasMajority` does, but without allocating memory.
+/// Determines majorities as `ClusterConfiguration.hasMajority` does, but without allocating memory.
 ///
-/// Members go by their positions among a server's `peers`. The server itself comes last.
+/// Members are identified by their positions in `RaftServer.peers`. The local member has the position after the last
+/// peer.
 struct Quorum: Equatable, Sendable {
-    /// A bit for each voter.
+    /// A bit mask of the positions of the voters.
     private var voters: UInt16 = 0
-    /// The bits of the two voters that share a seat; 0 if there are none.
+    /// A bit mask of the old and the new voter of a move, which share one vote (a *seat*). Zero if no voters share a
+    /// seat.
     private var sharing: UInt16 = 0
     private var seats: UInt8 = 0
     private var positions: UInt8 = 0
@@ -24,21 +26,22 @@ struct Quorum: Equatable, Sendable {
 
     var voterCount: Int { voters.nonzeroBitCount }
 
-    /// Whether the voters that agree have more than half of the seats.
+    /// Whether the voters for which `agrees` returns `true` form a majority.
     @inline(__always)
     func isMet(by agrees: (_ position: Int) -> Bool) -> Bool {
         var agreeing: UInt16 = 0
         for position in 0..<Int(positions) where agrees(position) { agreeing |= 1 &<< position }
-        // Two that share a seat count as one, and one of them alone counts as none.
+        // The old and the new voter of a move count as one vote if both agree, and as no vote if only one agrees.
         let count = (agreeing & voters).nonzeroBitCount - (agreeing & sharing == 0 ? 0 : 1)
         return count > seats / 2
     }
 
-    /// The highest index that a majority has reached. There are few members, so comparing each with each is faster than sorting.
+    /// Returns the highest index that a majority has replicated. A cluster has few members, so comparing all pairs is
+    /// faster than sorting.
     ///
     /// - Parameters:
-    ///   - known: the result unless a majority has reached a higher index. Members at or below it cost no count.
-    ///   - match: the last index at which a member's log durably matches the leader's.
+    ///   - known: A lower bound for the result. Match indexes at or below this bound are not tested.
+    ///   - match: Returns the last index at which a member's log is durable and matches the leader's log.
     @inline(__always)
     func reached(atLeast known: LogIndex = .zero, match: (_ position: Int) -> LogIndex) -> LogIndex {
         var reached = known
@@ -51,12 +54,13 @@ struct Quorum: Equatable, Sendable {
 }
 
 extension RaftServer {
-    /// Whether the members that agree are a majority, with or without this server.
+    /// Whether the peers for which `agrees` returns `true` form a majority. The local member is counted too if
+    /// `withSelf` is `true`.
     @inline(__always)
     func isMajority(withSelf: Bool = true, _ agrees: (Peer) -> Bool) -> Bool {
         quorum.isMet { [peers] in $0 == peers.count ? withSelf : agrees(peers[$0]) }
     }
 
-    /// Whether this server and the members that are up are a majority.
+    /// Whether this member and its reachable peers form a majority.
     package var seesMajority: Bool { isMajority(\.isUp) }
 }

@@ -1,27 +1,28 @@
 import FlotillaWire
 
-// The deletion of a whole cluster, by an entry after which nothing is ever applied. Like every entry, it can be lost
-// until it is committed; then the cluster goes on as if nobody had asked.
+// Cluster deletion. The leader appends a deletion entry, after which no entry is ever applied. Like any entry, the
+// deletion entry can be truncated before it is committed, in which case the cluster continues to operate.
 extension RaftServer {
-    /// Leader: appends the entry that ends the cluster. The caller must append an entry of kind `endOfLife` at the
-    /// returned index. From then on the leader accepts no proposals and no membership changes.
+    /// On a leader, reserves the index of the entry that deletes the cluster. The caller must append an entry of kind
+    /// `endOfLife` at the returned index. From then on, the leader rejects proposals and membership changes.
     ///
-    /// - Returns: the index, or why the entry was not appended; `ending` if the log has one already.
+    /// - Returns: The index of the entry, or the reason for the rejection. The reason is `ending` if the log already
+    ///   contains a deletion entry.
     public mutating func proposeEnd() -> Result<LogIndex, ProposalRefusal> {
         let result = propose(count: 1)
         if case .success(let index) = result { endIndex = index }
         return result
     }
 
-    /// Where the cluster has ended; `nil` while that is not known to be committed.
+    /// The index of the entry that deletes the cluster, or `nil` if no such entry is known to be committed.
     public var committedEnd: LogIndex? { endIndex.flatMap { $0 <= commitIndex ? $0 : nil } }
 
-    /// Follower: handles reliable news that the cluster has ended with the entry of this index and term.
+    /// Handles a trusted report that the cluster was deleted by the committed entry with this index and term.
     ///
-    /// If the log has that entry, it matches the log of the leader that committed it through there (log matching,
-    /// section 5.3), so all of it is committed. A leader ignores the news: it counts for itself what is committed.
+    /// If the local log contains that entry, the log is committed through `index` (Log Matching Property, section 5.3).
+    /// A leader ignores the report, because it computes the commit index itself.
     ///
-    /// - Returns: whether the log has the entry. It now counts as committed.
+    /// - Returns: Whether the local log contains the entry, which is now marked as committed.
     public mutating func confirmEnd(at index: LogIndex, term endTerm: Term) -> Bool {
         guard role != .leader, endIndex == index, logTerms.term(at: index) == endTerm else { return false }
         advanceCommit(to: index)
@@ -29,13 +30,14 @@ extension RaftServer {
         return true
     }
 
-    /// Records the end of the cluster if it is among the entries that were appended from `first` on.
+    /// Records `index` as the index of the cluster's deletion entry, if it is among the entries that were just appended
+    /// from `first` on.
     mutating func noteEnd(_ index: LogIndex?, from first: LogIndex) {
         guard let index, index >= first, endIndex == nil else { return }
         endIndex = index
     }
 
-    /// Forgets the end of the cluster if it was truncated with the entries from `first` on.
+    /// Clears `endIndex` if the cluster's deletion entry is among the entries that were truncated from `first` on.
     mutating func forgetEnd(from first: LogIndex) {
         if let end = endIndex, end >= first { endIndex = nil }
     }

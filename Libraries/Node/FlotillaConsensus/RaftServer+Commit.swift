@@ -1,7 +1,8 @@
 import FlotillaWire
 
 extension RaftServer {
-    /// More of the log is durable: a follower acknowledges it, a leader counts it for itself.
+    /// Handles a notice that log entries have become durable. A follower acknowledges the entries, and a leader
+    /// recomputes the commit index.
     mutating func entriesDurable(epoch: LogEpoch, through: LogIndex, actions: inout Actions) {
         precondition(epoch != logEpoch || through <= lastIndex, "durable through \(through), behind \(self)")
         guard durableLog.confirm(epoch: epoch, through: through) else { return }
@@ -12,11 +13,12 @@ extension RaftServer {
         }
     }
 
-    /// Leader: commits what is durable on a majority of the voters, if the last entry of that is of the current term.
-    /// An entry of an earlier term could still be overwritten, though a majority has it (section 5.4.2 and figure 8).
+    /// On a leader, advances the commit index to the highest index that is durable on a majority, provided that the
+    /// entry at that index is from the current term. An entry from an earlier term could still be overwritten even
+    /// though a majority has it (section 5.4.2 and figure 8).
     ///
-    /// The leader counts as one voter, with what is durable on its own disk. So an entry can be committed before it is
-    /// durable here.
+    /// The leader's own durable index counts like that of any other voter, so an entry can be committed before it is
+    /// durable on the leader.
     mutating func countCommitted(actions: inout Actions) {
         let reached = quorum.reached(atLeast: commitIndex) { [peers, durableIndex] in
             $0 == peers.count ? durableIndex : peers[$0].progress.match
@@ -26,7 +28,7 @@ extension RaftServer {
         needsFlush = true
     }
 
-    /// Raises the commit index. It never falls.
+    /// Advances the commit index to `index`. Does nothing if the commit index is already at or beyond `index`.
     mutating func advanceCommit(to index: LogIndex) {
         guard index > commitIndex else { return }
         precondition(index <= lastIndex, "commit \(index) behind the end of \(self)")

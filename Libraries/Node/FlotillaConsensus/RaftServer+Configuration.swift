@@ -1,7 +1,7 @@
 import FlotillaWire
 
 extension RaftServer {
-    /// The position of another member in `peers`; `nil` when the server is no member.
+    /// Returns the position of `uid` in `peers`, or `nil` if `uid` is not another member of the latest configuration.
     @inline(__always)
     func position(of uid: ServerUID) -> Int? { peers.firstIndex { $0.uid == uid } }
 
@@ -31,13 +31,14 @@ extension RaftServer {
         if role == .follower, leader != nil { updateElectionTimer(now: now) }
     }
 
-    /// Updates what depends on the configurations that may still be in force.
+    /// Updates `isInNoConfiguration` and the election timer after `configurations` has changed.
     mutating func updateMembershipStatus() {
         isInNoConfiguration = hasBeenMember && !configurations.names(uid)
         if !canCampaign { electionDeadline = nil }
     }
 
-    /// Leader: appends a configuration, which is in force at once. The caller has checked that the change is permitted.
+    /// On a leader, appends a configuration, which takes effect immediately. The caller must have checked that the
+    /// change is permitted.
     mutating func appendConfiguration(_ configuration: ClusterConfiguration, now: Instant, actions: inout Actions) {
         precondition(role == .leader && !configuration.members.isEmpty, "a configuration by \(self)")
         logTerms.append(count: 1, term: term)
@@ -45,7 +46,8 @@ extension RaftServer {
         adoptConfiguration(now: now)
         actions.append(.appendConfiguration(index: lastIndex, configuration))
         needsFlush = true
-        // The new majority may be smaller, and there may be nobody left whose reply would trigger these checks.
+        // Recheck commits, reads and the quorum now. The new majority may be smaller, and there may be no peer left
+        // whose reply would trigger these checks.
         countCommitted(actions: &actions)
         if reads.isOut { _ = finishReadRound(actions: &actions) }
         checkQuorum(now: now, actions: &actions)

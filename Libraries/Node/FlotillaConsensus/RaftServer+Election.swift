@@ -1,39 +1,43 @@
 import FlotillaWire
 
-// Campaigning: pre-votes, votes, and counting them (section 5.2; Ongaro 2014, section 9.6).
+// The candidate's side of elections: requesting and counting pre-votes and votes (section 5.2; Ongaro 2014, section
+// 9.6).
 extension RaftServer {
-    /// Whether this server may campaign: it is a voter, and was not told that it was removed.
+    /// Whether this member may campaign. Normally it must be a voter, and must not have been notified of its removal.
     ///
-    /// It also may if only an uncommitted configuration takes its vote away. It may be the only server that has that
-    /// configuration, and then nobody else can be elected without it. It does not count itself in such a campaign
-    /// (Ongaro 2014, section 4.2.2 and figure 4.6). It asks the configuration before the latest, and not the last one that
-    /// it knows to be committed: after a restart its commit index may be far behind.
+    /// A member may also campaign if the configuration that removes or demotes it is uncommitted. It may be the only
+    /// member whose log has that configuration, and then no other member can be elected without its vote. It does not
+    /// count its own vote in such a campaign (Ongaro 2014, section 4.2.2 and figure 4.6). The check uses the previous
+    /// configuration instead of the last one known to be committed, because the commit index may lag far behind after a
+    /// restart.
     var canCampaign: Bool {
         guard removedAt == nil else { return false }
         return isVoter || (configurationIndex > commitIndex && configurations.previous.isVoter(uid))
     }
 
-    /// Campaigns at an operator's request. Does nothing on a leader, on a server that campaigns already, and on one
-    /// that may not.
+    /// Starts an election at an operator's request. Does nothing unless this member is a follower that may campaign.
     ///
-    /// A server without a leader that is unfit now tries again after the usual delay. Its timer may be the much longer
-    /// one of a new cluster.
+    /// If the member is unfit to lead and knows no leader, its election timer restarts with the normal delay instead.
+    /// This replaces the much longer initial delay of a new cluster.
     mutating func triggerElection(now: Instant, actions: inout Actions) {
         guard role == .follower, canCampaign, !isUnfitToLead || leader == nil else { return }
         electionTimeout(now: now, actions: &actions)
     }
 
-    /// A server whose disk hangs or can't be read requests no votes: it could not win the term that it raises, or would
-    /// win it for nothing, and a leader that hears of that term would step down. Its election timer goes on, so it
-    /// campaigns once it can, if there is still no leader.
+    /// Sets whether this member is forbidden to campaign because its disk is stalled or unreadable.
+    ///
+    /// Such a member could not win an election or could not work as leader, and its higher term would only make the
+    /// current leader step down. The election timer keeps running, so the member campaigns after it recovers if there
+    /// is still no leader.
     mutating func unfitToLead(_ isUnfit: Bool, now: Instant, actions: inout Actions) {
         isUnfitToLead = isUnfit
         if isUnfit, role == .preCandidate { becomeFollower(in: term, now: now, actions: &actions) }
     }
 
-    /// A server that can't serve clients waits longer before it campaigns, so that another can win. It does campaign in
-    /// the end: its log may be the only reachable one with all committed entries. Once it can serve, it waits no longer
-    /// than the others.
+    /// Sets whether this member delays its campaigns because it cannot serve clients, so that another member can win
+    /// first.
+    ///
+    /// The member still campaigns eventually, because it may be the only reachable member with all committed entries.
     mutating func reluctantToLead(_ isReluctant: Bool, now: Instant) {
         guard isReluctant != isReluctantToLead else { return }
         isReluctantToLead = isReluctant
@@ -42,8 +46,9 @@ extension RaftServer {
         }
     }
 
-    /// Has this server wait longer before it campaigns, or not any more. Unlike a reluctant one, it takes over when its
-    /// leader asks it to.
+    /// Sets whether this member waits an extra election timeout before it campaigns, so that other members are
+    /// preferred as leader. Unlike `isReluctantToLead`, this setting does not make the member reject leadership
+    /// transfers.
     package mutating func setLastChoice(_ isLastChoice: Bool, now: Instant) {
         guard isLastChoice != self.isLastChoice else { return }
         self.isLastChoice = isLastChoice
@@ -53,22 +58,23 @@ extension RaftServer {
         deadline = earliestDeadline
     }
 
-    /// Handles the end of the election timer.
+    /// Handles the expiry of the election timer.
     mutating func electionTimeout(now: Instant, actions: inout Actions) {
         guard canCampaign else {
             electionDeadline = nil
             return
         }
         if isUnfitToLead || isAtGate || (role == .candidate && durableHardState != hardState) {
-            // A new term would have to be written to the same slow disk, or would wait at the same gate.
+            // Wait instead of starting another election, which would be blocked by the same slow disk or by the same
+            // pending call to `passGate`.
             armElectionTimer(electionDelay, now: now)
         } else {
             becomePreCandidate(now: now, actions: &actions)
         }
     }
 
-    /// Asks for pre-votes before it raises its term. So a server that was cut off, or whose log is behind, does not
-    /// raise the terms of the others and depose a leader that they hear.
+    /// Starts the pre-vote phase without incrementing the term. Pre-voting prevents a partitioned or lagging member
+    /// from increasing the other members' terms and deposing a working leader.
     private mutating func becomePreCandidate(now: Instant, actions: inout Actions) {
         isLeaderHeard = false
         isFirstVoteRound = true
@@ -83,18 +89,18 @@ extension RaftServer {
         if !isGated { becomeCandidate(kind: .vote, now: now, actions: &actions) }
     }
 
-    // MARK: The gate
+    // MARK: Approval between pre-vote and vote
 
-    /// Whether this server has won its pre-vote, and waits for `passGate`.
+    /// Whether this member has won its pre-vote and is waiting for the caller to approve the election with `passGate`.
     @inline(__always)
     package var isAtGate: Bool { isGated && role == .preCandidate && hasWon }
 
     /// The members that have granted the current pre-vote.
     package var preVoters: [ServerUID] { peers.filter(\.hasGranted).map(\.uid) }
 
-    /// Lets a server that waits at the gate ask for votes.
+    /// Starts the election of a member that has won its pre-vote and is waiting for the caller's approval (`isAtGate`).
     ///
-    /// - Parameter electorate: the members whose votes count; `nil` for all.
+    /// - Parameter electorate: The members whose votes count in this election, or `nil` for all voters.
     package mutating func passGate(electorate: [ServerUID]?, now: Instant, actions: inout Actions) {
         guard isAtGate else { return }
         becomeCandidate(kind: .vote, electorate: electorate, now: now, actions: &actions)
@@ -103,7 +109,8 @@ extension RaftServer {
 
     // MARK: Votes
 
-    /// Raises the term and votes for itself. It requests votes once that is durable.
+    /// Increments the term and votes for this member. Votes are requested from the other members once the term and vote
+    /// are durable.
     mutating func becomeCandidate(
         kind: VoteRequest.Kind, electorate: [ServerUID]? = nil, now: Instant, actions: inout Actions
     ) {
@@ -125,7 +132,7 @@ extension RaftServer {
         armElectionTimer(electionDelay, now: now)
     }
 
-    /// Term and vote are durable: sends the messages that had to wait for that.
+    /// Handles a notice that a term and vote are durable, and sends the messages that were waiting for that write.
     mutating func hardStateDurable(_ state: HardState, now: Instant, actions: inout Actions) {
         precondition(
             state.term < term || (state.term == term && (state.vote == nil || state == hardState)),
@@ -145,17 +152,19 @@ extension RaftServer {
         requestVotes(now: now, actions: &actions)
     }
 
-    /// Sends requests to all voters that have not granted this campaign, and schedules the next attempt.
+    /// Sends a pre-vote or vote request to every voter that has not granted it yet, and schedules the next retry.
     mutating func requestVotes(now: Instant, actions: inout Actions) {
         voteRetryDeadline = now + settings.electionTimeout / 4
         for peer in peers where peer.isVoter && !peer.hasGranted { requestVote(from: peer.uid, actions: &actions) }
     }
 
-    /// Requests a pre-vote or vote from one voter, unless this server's own term and vote are not durable yet.
+    /// Requests a pre-vote or a vote from one voter. A candidate sends no request until its own term and vote are
+    /// durable.
     mutating func requestVote(from peer: ServerUID, actions: inout Actions) {
         let request: VoteRequest
         switch role {
-        // The highest term has no successor that others could read.
+        // Send no pre-vote request at the maximum term, because other members would reject the next term as out of
+        // range.
         case .preCandidate where term.rawValue < Limits.position:
             request = VoteRequest(kind: .preVote, term: term.next, lastIndex: lastIndex, lastTerm: lastTerm)
         case .candidate where durableHardState == hardState:
@@ -165,7 +174,7 @@ extension RaftServer {
         actions.append(.send(.voteRequest(request), to: peer))
     }
 
-    /// Whether a majority of the voters has granted the current request. This server counts itself if it is a voter.
+    /// Whether a majority has granted the current pre-vote or vote request. This member counts itself if it is a voter.
     private var hasWon: Bool { isMajority(\.hasGranted) }
 
     mutating func receive(_ reply: VoteReply, from sender: ServerUID, now: Instant, actions: inout Actions) {
@@ -185,22 +194,22 @@ extension RaftServer {
         if role == .preCandidate, hasWon { preVoteWon(now: now, actions: &actions) }
     }
 
-    /// Whether the reply is a vote for this server in its current term. It counts until that term has a leader, even if
-    /// this server has timed out and already asks for pre-votes for the next term.
+    /// Whether the reply is a vote for this member in its current term. The vote counts until the term has a leader,
+    /// even if this member has timed out and is already requesting pre-votes for the next term.
     private func isCurrentVote(_ reply: VoteReply) -> Bool {
         (role == .candidate || role == .preCandidate) && reply.kind != .preVote && reply.term == term
             && campaignTerm == term && hardState.vote == uid && durableHardState == hardState
     }
 
-    /// Whether a majority of the voters has voted for this server in its current term. It counts itself if it is a
-    /// voter.
+    /// Whether a majority has voted for this member in its current term. This member counts itself if it is a voter.
     private var hasVotes: Bool { isMajority { $0.isInElectorate && $0.lastVoteTerm == term } }
 
-    /// Candidate: cuts the election short if nobody can win this term any more.
+    /// On a candidate whose vote request was rejected, shortens the election timer if no member can win the current
+    /// term.
     ///
-    /// That is so once a voter has voted for a rival, if the voters that are up can't elect anybody without this
-    /// server, which has voted for itself. It does so only once until a leader is known: where messages take longer
-    /// than such short delays differ, rivals would collide again and again.
+    /// No member can win if a voter has voted for a rival and the reachable voters have no majority without this
+    /// member, which has voted for itself. The timer is shortened only once until a leader is known. Otherwise, on a
+    /// network whose latency exceeds the spread of the short delays, the rivals would split the vote repeatedly.
     private mutating func endLostElectionEarly(_ reply: VoteReply, from sender: ServerUID, now: Instant) {
         guard !hasRetriedEarly, role == .candidate, reply.kind == campaignKind, reply.term == term,
             position(of: sender) != nil,

@@ -1,7 +1,8 @@
 import FlotillaWire
 
-// The follower's side of replication (section 5.3). Entries are accepted from the leader of the term that the message
-// names, even if the local configuration does not name it: the configuration that does may be among them.
+// The follower's side of log replication (section 5.3). A follower accepts entries from the leader of the message's
+// term even if that leader is not in the local configuration, because the entries may include the configuration that
+// adds the leader.
 extension RaftServer {
     mutating func receive(
         _ entries: ReceivedEntries, from sender: ServerUID, now: Instant, actions: inout Actions
@@ -20,24 +21,25 @@ extension RaftServer {
         if durableIndex >= message.lastIndex { acknowledge(force: true, actions: &actions) }
     }
 
-    /// The consistency check of `AppendEntries`: whether the logs match through the position before the entries. They
-    /// always do where this log is committed.
+    /// The consistency check of `AppendEntries`: whether the local log has the message's previous term at the message's
+    /// previous index. A compacted index always passes, because compacted entries are committed.
     @inline(__always)
     private func isConsistent(with message: AppendEntries) -> Bool {
         message.previousIndex < logTerms.baseIndex || logTerms.term(at: message.previousIndex) == message.previousTerm
     }
 
-    /// Appends the entries that the log lacks. Entries that it has already stay, so a short, late or repeated message
-    /// does no harm. Only an entry with another term at the same index removes the tail of the log.
+    /// Appends the received entries that the log lacks. Matching entries are kept, so a short, delayed or duplicated
+    /// message is harmless. The log is truncated only if an entry has a different term at the same index.
     ///
-    /// - Returns: `false` if the entries contradict committed ones. Nothing in the message can be trusted then.
+    /// - Returns: `false` if the received entries conflict with committed entries. The rest of the message must then be
+    ///   ignored.
     private mutating func appendMissing(_ entries: ReceivedEntries, now: Instant, actions: inout Actions) -> Bool {
         let message = entries.message
         let skip = logTerms.sharedCount(after: message.previousIndex, entries.terms, through: message.lastIndex)
         guard skip < message.count else { return true }
         let first = message.previousIndex + skip + 1
-        // `isConsistent` could not check a position before the base. If terms fall after the base, the leader has a
-        // different entry there.
+        // `isConsistent` cannot check a compacted index. If the first new entry has a lower term than the last
+        // compacted entry, the leader's log conflicts with the compacted entries.
         if message.previousIndex < logTerms.baseIndex, let term = entries.term(at: first), term < logTerms.baseTerm {
             actions.append(.contradicted(index: first))
             return false
@@ -45,8 +47,8 @@ extension RaftServer {
         var isConfigurationChanged = false
         if first <= lastIndex {
             guard first > max(commitIndex, verified) else {
-                // A member's disk was put back to an older state, or its program has a fault. What is committed here
-                // stays. The operator must decide what to do with this server, which can't follow any more.
+                // Never truncate committed entries. This conflict means that a member's data directory was rolled back,
+                // or that there is a bug. This member can no longer follow the leader, and an operator must intervene.
                 actions.append(.contradicted(index: first))
                 return false
             }
@@ -67,8 +69,8 @@ extension RaftServer {
         return true
     }
 
-    /// Tells the leader the last index at which the logs may match, given the term that the leader has at the position
-    /// it asked for.
+    /// Rejects an `AppendEntries` message that failed the consistency check. The reply contains the last index at which
+    /// the logs may match, given the message's previous term.
     private func replyConflict(_ message: AppendEntries, to sender: ServerUID, actions: inout Actions) {
         let start = message.previousIndex > lastIndex ? lastIndex : message.previousIndex.previous
         let probe = logTerms.lastIndex(notAfter: start, termAtMost: message.previousTerm)
@@ -78,10 +80,11 @@ extension RaftServer {
         actions.append(.send(.appendReply(reply), to: sender))
     }
 
-    /// Acknowledges what matches the leader's log and is durable, if that is more than before or `force` is set.
+    /// Acknowledges the entries that are durable and match the leader's log. Sends nothing if there is nothing new to
+    /// acknowledge, unless `force` is set.
     ///
-    /// The reply waits until the term is durable. After a crash that forgets the term, this server could otherwise vote
-    /// in it against the leader that counts on the acknowledgement.
+    /// The reply is delayed until the current term is durable. Otherwise this member could lose the term in a crash,
+    /// and then vote in that term against the leader that relies on the acknowledgement.
     mutating func acknowledge(force: Bool, actions: inout Actions) {
         let reached = min(durableIndex, verified)
         guard role == .follower, let leader, force || reached > acknowledged else { return }
@@ -94,9 +97,11 @@ extension RaftServer {
         actions.append(.send(.appendReply(AppendReply(term: term, outcome: .matched(reached))), to: leader))
     }
 
-    /// Follower: has the leader send again what follows the last entry of this log, without waiting for its timeout.
+    /// On a follower, makes the leader resend the entries after this log's last entry without waiting for the reply
+    /// timeout.
     ///
-    /// The acknowledgement ends a probe that the leader has in flight. The conflict starts the next one.
+    /// Sends two replies: an acknowledgement, which completes any probe that the leader has in flight, and a conflict,
+    /// which makes the leader start a new probe.
     package mutating func requestEntries(actions: inout Actions) {
         guard role == .follower, let leader else { return }
         acknowledge(force: true, actions: &actions)

@@ -1,8 +1,8 @@
 import FlotillaWire
 
 extension RaftServer {
-    /// Traps with a description of the whole state if an invariant is violated. Tests and the simulator call it after
-    /// every step; it is too slow for more.
+    /// Traps with a description of the whole state if an invariant is violated. Tests and the simulator call this
+    /// method after every step. It is too slow for production use.
     public func checkInvariants() {
         if let violation = violatedInvariant { preconditionFailure("\(violation): \(self)") }
     }

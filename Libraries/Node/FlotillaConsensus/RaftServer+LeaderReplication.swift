@@ -1,17 +1,17 @@
 import FlotillaWire
 
-// The leader's side of replication (section 5.3). It is optimistic and pipelined: the leader sends on without waiting
-// for replies.
+// The leader's side of log replication (section 5.3). Replication is optimistic and pipelined: the leader keeps sending
+// without waiting for replies.
 extension RaftServer {
-    /// Leader: reserves the next `count` indexes of the log for proposals.
+    /// On a leader, reserves the next `count` log indexes for proposals.
     ///
-    /// The caller must encode the entries with this server's term, the first at the returned index, and append them to
-    /// the log in memory and on disk with `logEpoch`.
+    /// The caller must encode the entries with this member's term, starting at the returned index, and append them to
+    /// the log in memory and on disk, labelled with `logEpoch`.
     public mutating func propose(count: Int) -> Result<LogIndex, ProposalRefusal> {
         precondition(count > 0, "a proposal of \(count) entries")
         guard role == .leader else { return .failure(.notLeader(leader: leader)) }
         if let transferTarget { return .failure(.transferring(to: transferTarget)) }
-        // It could not tell the clients what became of a new entry, since another server will lead by then.
+        // A leader that is about to step down could not report the outcome of a new entry to the client.
         if isRetiring { return .failure(.retiring) }
         if endIndex != nil { return .failure(.ending) }
         let first = lastIndex.next
@@ -20,7 +20,7 @@ extension RaftServer {
         return .success(first)
     }
 
-    /// Sends a follower the entries that it lacks, as far as its window allows, and the commit index.
+    /// Sends a follower the commit index and the entries that it lacks, up to the flow-control limits.
     mutating func replicate(
         to position: Int, log: some LogExtents, links: some FollowerLinks, now: Instant, actions: inout Actions
     ) {
@@ -33,8 +33,8 @@ extension RaftServer {
         }
     }
 
-    /// Asks whether a follower has all that was sent, by a message without entries. It arrives behind them, so a conflict
-    /// shows that some were dropped.
+    /// Sends an empty `AppendEntries` to check whether a follower has received all entries sent so far. The message
+    /// arrives after those entries, so a conflict reply shows that some of them were dropped.
     @inline(never)
     private mutating func ask(_ position: Int, actions: inout Actions) {
         let last = peers[position].progress.lastSent
@@ -45,8 +45,8 @@ extension RaftServer {
         actions.append(.send(.appendEntries(question), to: peers[position].uid))
     }
 
-    /// The follower needs entries that are no longer in the log, so it needs a snapshot (section 7). It is sent nothing
-    /// else until it has one, or the caller reports that the transfer has ended.
+    /// Offers a snapshot to a follower that needs compacted entries (section 7). Replication to the follower pauses
+    /// until the follower has caught up with the compacted log or the caller reports `Event.snapshotEnded`.
     private mutating func offerSnapshot(to position: Int, actions: inout Actions) {
         peers[position].progress.awaitSnapshot()
         actions.append(.sendSnapshot(to: peers[position].uid))
@@ -91,9 +91,10 @@ extension RaftServer {
         actions.append(.send(.commitNotice(notice), to: peers[position].uid))
     }
 
-    /// Sends the next entries, as many as fit into one message.
+    /// Sends a follower as many of its next entries as fit into one message.
     ///
-    /// - Returns: their size; `nil` if they are no longer in the log, or must be read from disk first.
+    /// - Returns: The size of the entries in bytes, or `nil` if they have been compacted or must first be read from
+    ///   disk.
     @discardableResult
     private mutating func sendEntries(
         to position: Int, atMost allowance: Int, log: some LogExtents, now: Instant, actions: inout Actions
@@ -120,7 +121,7 @@ extension RaftServer {
         to position: Int, through: LogIndex, bytes: Int, now: Instant, actions: inout Actions
     ) {
         let previous = peers[position].progress.next.previous
-        // The terms before the base are gone, so this log can't serve the follower.
+        // The message cannot be built if the previous entry has been compacted, because its term is no longer known.
         guard let previousTerm = logTerms.term(at: previous) else { return }
         let message = AppendEntries(
             term: term, previousIndex: previous, previousTerm: previousTerm, commitIndex: commitIndex,
@@ -142,19 +143,20 @@ extension RaftServer {
     }
 
     private mutating func matched(_ index: LogIndex, at position: Int, now: Instant, actions: inout Actions) {
-        // A correct follower acknowledges only what this leader has sent.
+        // Ignore an invalid reply: a correct follower never acknowledges entries beyond the leader's log.
         guard index <= lastIndex else { return }
         if peers[position].progress.matched(index, now: now, base: logTerms.baseIndex) {
             countCommitted(actions: &actions)
             continueTransfer(now: now, actions: &actions)
         }
-        // Usually there is nothing left to send.
+        // Request a flush only if necessary. After most acknowledgements, there is nothing left to send.
         if peers[position].progress.needsMessage(last: lastIndex, commit: commitIndex) { needsFlush = true }
     }
 
-    /// Goes back to the last index at which the logs may match. Terms never fall within a log, so all entries here with
-    /// later terms than the follower has there can be skipped at once. The logs do match where index and term are
-    /// equal.
+    /// Handles a follower's conflict reply by moving the follower's next index back to where the logs may match.
+    ///
+    /// Terms never decrease within a log, so all of the leader's entries with a term above `probeTerm` can be skipped
+    /// in one step. The logs are known to match if the leader has `probeTerm` at index `probe`.
     private mutating func conflicted(probe: LogIndex, probeTerm: Term, at position: Int) {
         guard probe >= peers[position].progress.match else { return }
         let shared = logTerms.lastIndex(notAfter: probe, termAtMost: probeTerm)

@@ -1,24 +1,26 @@
 import FlotillaWire
 
-/// A leadership transfer that this server has started.
+/// A leadership transfer that this member has started.
 struct Transfer: Sendable {
     enum Phase: Sendable {
         /// The target does not have the whole log yet.
         case catchingUp
-        /// The target was asked to campaign.
+        /// The target has been sent `TimeoutNow`, which makes it start an election.
         case asked
     }
 
     var target: ServerUID
     var phase: Phase
-    /// When the transfer fails.
+    /// The time at which the transfer fails if it has not completed.
     var deadline: Instant
-    /// Until when proposals are refused although the target is far behind; `nil` once that time has passed.
+    /// The end of the initial period in which the leader rejects proposals however far the target lags, or `nil` once
+    /// that period is over.
     var pauseEnd: Instant?
 }
 
-// Leadership transfer (Ongaro 2014, section 3.10). The leader refuses proposals meanwhile, so that the target's log
-// stays complete. If the target is far behind, it accepts them again until the target has nearly caught up.
+// Leadership transfer (Ongaro 2014, section 3.10). The leader rejects proposals during a transfer, so that the target
+// can catch up and stay up to date. If the target lags far behind, the leader resumes accepting proposals until the
+// target has nearly caught up.
 extension RaftServer {
     mutating func transferLeadership(
         to target: ServerUID, giveUpAt limit: Instant, now: Instant, actions: inout Actions
@@ -26,7 +28,7 @@ extension RaftServer {
         if let refusal = transferRefusal(target) {
             return actions.append(.transferEnded(to: target, .refused(refusal)))
         }
-        // A transfer whose target is still far behind gives way.
+        // Cancel any earlier transfer whose target is still lagging, because the new transfer replaces it.
         endTransfer(actions: &actions)
         transfer = Transfer(
             target: target, phase: .catchingUp, deadline: limit, pauseEnd: now + settings.electionTimeout)
@@ -41,10 +43,11 @@ extension RaftServer {
         return isPausedForTransfer ? .transferInProgress : nil
     }
 
-    /// Whether proposals are refused because of a transfer.
+    /// Whether proposals are rejected because of a leadership transfer.
     ///
-    /// Without new entries, the target mostly has the whole log in a moment. If it lacks more, that may take minutes,
-    /// and commands can't wait for so long. Then they are refused again once all that the target lacks is in flight.
+    /// Without new entries, the target usually catches up almost immediately. A target that lags further may need
+    /// minutes, which is too long to block commands. The initial pause is therefore limited, and proposals are rejected
+    /// again only when all entries that the target lacks are in flight.
     @inline(__always)
     var isPausedForTransfer: Bool {
         guard let transfer else { return false }
@@ -54,7 +57,7 @@ extension RaftServer {
         return peers[position].isUp && progress.state == .pipeline && progress.next > lastIndex
     }
 
-    /// Asks the target to campaign once it has the whole log.
+    /// Sends `TimeoutNow` to the target of the leadership transfer if the target has replicated the whole log.
     mutating func continueTransfer(now: Instant, actions: inout Actions) {
         guard let transfer, transfer.phase == .catchingUp, let position = position(of: transfer.target),
             peers[position].progress.match == lastIndex
@@ -64,7 +67,8 @@ extension RaftServer {
         actions.append(.send(.timeoutNow(TimeoutNow(term: term)), to: transfer.target))
     }
 
-    /// The transfer has run out of time, or gives way to another one. If this server still leads, it goes on.
+    /// Cancels the current leadership transfer, if any, and reports its failure. Called when the transfer times out, is
+    /// replaced or is aborted. A member that is still leader remains leader.
     mutating func endTransfer(actions: inout Actions) {
         guard let ended = transfer else { return }
         transfer = nil
@@ -72,14 +76,15 @@ extension RaftServer {
         actions.append(.transferEnded(to: ended.target, wasTooSlow ? .notUpToDate : .timedOut))
     }
 
-    /// Ends a transfer whose target was still catching up when this server lost leadership. Who leads next has nothing
-    /// to do with the transfer.
+    /// Cancels a leadership transfer whose target was still catching up when this member lost leadership. The next
+    /// election cannot be a result of that transfer.
     mutating func abortCatchUp(actions: inout Actions) {
         guard transfer?.phase == .catchingUp else { return }
         endTransfer(actions: &actions)
     }
 
-    /// Ends the transfer, since a new leader is known. It may be this server again.
+    /// Reports the outcome of the current leadership transfer when a new leader becomes known. The transfer has failed
+    /// if this member was elected again.
     mutating func noteLeaderForTransfer(_ newLeader: ServerUID, actions: inout Actions) {
         guard let ended = transfer else { return }
         transfer = nil

@@ -1,11 +1,11 @@
 import FlotillaWire
 
-// Membership changes, one server at a time (Ongaro 2014, chapter 4).
+// Single-server membership changes (Ongaro 2014, chapter 4).
 extension RaftServer {
-    /// Why this server would refuse any membership change at the moment; `nil` if it would accept one.
+    /// The reason why this member would currently reject any membership change, or `nil` if it would accept a change.
     ///
-    /// A change waits until the noop of this leader's term is committed. Otherwise two leaders of different terms could
-    /// each make a change, with majorities that do not overlap (Ongaro on raft-dev, July 2015).
+    /// Changes are rejected until the no-op entry of the leader's term is committed. Otherwise two leaders of different
+    /// terms could each make a change, with majorities that do not overlap (Ongaro on raft-dev, July 2015).
     public var membershipRefusal: MembershipRefusal? {
         guard role == .leader else { return .notLeader(leader: leader) }
         if endIndex != nil { return .ending }
@@ -13,22 +13,23 @@ extension RaftServer {
         return isOpen ? nil : .notPermitted
     }
 
-    /// Leader: appends a changed configuration. It is in force at once, and final once it is committed; until then no
-    /// other change is accepted.
+    /// On a leader, appends the configuration that results from `change`. The configuration takes effect immediately,
+    /// and no other change is accepted until it is committed.
     ///
-    /// A leader that removes itself, or its own vote, leads until that is committed. Until then it does not count
-    /// itself and accepts no proposals; after that it hands leadership over.
+    /// A leader that removes or demotes itself remains leader until the change is committed, and then transfers
+    /// leadership. In the meantime, it does not count itself towards a majority and rejects proposals.
     ///
-    /// - Returns: the index of the configuration, or why there was no change.
+    /// - Returns: The log index of the configuration, or the reason why the change was rejected.
     public mutating func changeMembership(
         _ change: MembershipChange, now: Instant, actions: inout Actions
     ) -> Result<LogIndex, MembershipRefusal> {
         changeMembership(change, now: now, actions: &actions) { _ in }
     }
 
-    /// The same with a change of the intent, or with only that.
+    /// Like `changeMembership(_:now:actions:)`, but also lets `amend` edit other fields of the new configuration, such
+    /// as its `intent`. If `change` is `nil`, only `amend` is applied.
     ///
-    /// - Parameter amend: gets the changed configuration. It must not touch the members.
+    /// - Parameter amend: Edits the configuration after `change` has been applied. It must not change the members.
     package mutating func changeMembership(
         _ change: MembershipChange?, now: Instant, actions: inout Actions, amend: (inout ClusterConfiguration) -> Void
     ) -> Result<LogIndex, MembershipRefusal> {
@@ -44,12 +45,14 @@ extension RaftServer {
         return .success(lastIndex)
     }
 
-    /// Leader: makes a learner that has caught up a voter, if a change is permitted now. A learner that is down has to
-    /// wait: its vote would only enlarge the majority.
+    /// On a leader, promotes a learner that has caught up to a voter, if a membership change is currently permitted. An
+    /// unreachable learner is not promoted, because it would increase the size of a majority without being able to
+    /// vote.
     mutating func promoteCaughtUpLearner(now: Instant, actions: inout Actions) {
         guard role == .leader, hasPromotable, membershipRefusal == nil else { return }
         var changed = configuration
-        // The new member of a move must apply entries too, which only the caller can find out.
+        // The caller promotes the new member of a move, because only the caller can tell whether that member also
+        // applies entries.
         func isDue(_ member: Member) -> Bool { member.uid != changed.move?.new && hasReachedTarget(member) }
         guard let position = changed.members.firstIndex(where: isDue),
             !changed.promotesInPairs || changed.members.count(where: isDue) >= 2
@@ -58,9 +61,11 @@ extension RaftServer {
         appendConfiguration(changed, now: now, actions: &actions)
     }
 
-    /// Whether a learner has caught up. It must have its target index and the latest configuration, which proves that
-    /// it is reachable now. All later entries must be in flight to it, since commands may have to wait for the new
-    /// voter.
+    /// Whether a promotable learner has caught up.
+    ///
+    /// The learner must have replicated its target index and the latest configuration, which shows that it is
+    /// reachable. All later entries must already have been sent to the learner, because commits may depend on it once
+    /// it is a voter.
     package func hasReachedTarget(_ member: Member) -> Bool {
         guard case .promotable(let target) = member.role, let position = position(of: member.uid) else { return false }
         let progress = peers[position].progress
@@ -68,11 +73,13 @@ extension RaftServer {
             && progress.next > lastIndex
     }
 
-    /// Whether this server leads without a vote. It steps down once the configuration that took its vote is committed.
+    /// Whether this member is the leader although it is not a voter in the latest configuration. It steps down once
+    /// that configuration is committed.
     public var isRetiring: Bool { role == .leader && !isVoter }
 
-    /// Leader: steps down once the loss of its vote is committed and the followers have been told so. The voter with
-    /// the longest matching log takes over (Ongaro 2014, section 4.2.2).
+    /// Makes a leader that has been removed or demoted step down, once that change is committed and the followers have
+    /// been sent the commit index. The voter with the highest match index is asked to take over (Ongaro 2014, section
+    /// 4.2.2).
     mutating func retire(now: Instant, actions: inout Actions) {
         guard isRetiring, configurationIndex <= commitIndex else { return }
         if transfer?.phase != .asked, let successor {
@@ -81,7 +88,7 @@ extension RaftServer {
         becomeFollower(in: term, now: now, actions: &actions)
     }
 
-    /// The reachable voter with the longest matching log; the first of several.
+    /// The reachable voter with the highest match index. In a tie, the first such voter in `peers`.
     private var successor: ServerUID? {
         var best: Peer?
         for peer in peers where peer.isVoter && peer.isUp {

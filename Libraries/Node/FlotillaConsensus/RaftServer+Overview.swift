@@ -2,7 +2,7 @@ import FlotillaMemory
 import FlotillaWire
 
 extension RaftServer {
-    /// The server that it voted for in the current term.
+    /// The candidate for which this member voted in the current term.
     package var vote: ServerUID? { hardState.vote }
 
     /// The current term.
@@ -13,13 +13,14 @@ extension RaftServer {
     public var lastIndex: LogIndex { logTerms.lastIndex }
     /// The term of the last entry.
     public var lastTerm: Term { logTerms.lastTerm }
-    /// The log is durable here through this index.
+    /// The index through which the local log is durable.
     public var durableIndex: LogIndex { durableLog.index }
-    /// Rises with each truncation. The caller labels each append with it, and reports it in `entriesDurable`.
+    /// A counter that increases with each truncation of the log. The caller labels each append with the current value,
+    /// and passes that value back in `Event.entriesDurable`.
     public var logEpoch: LogEpoch { durableLog.epoch }
-    /// The configuration in force: the latest one in the log, committed or not.
+    /// The configuration in effect, which is the latest configuration in the log, whether or not it is committed.
     public var configuration: ClusterConfiguration { configurations.latest.configuration }
-    /// The index of its entry.
+    /// The log index of the configuration in effect.
     public var configurationIndex: LogIndex { configurations.latest.index }
     /// The index of the latest committed configuration.
     public var committedConfigurationIndex: LogIndex { configurations.committed(at: commitIndex).index }
@@ -27,11 +28,12 @@ extension RaftServer {
     public var committedConfiguration: ClusterConfiguration {
         configurations.committed(at: commitIndex).configuration
     }
-    /// The committed configuration and all later ones in the log, in their order. Other members may go by any of them.
+    /// The committed configuration and all later configurations in the log, in log order. Another member may be using
+    /// any of them.
     public var possibleConfigurations: [ClusterConfiguration] { configurations.items.map(\.configuration) }
 
-    /// The configuration that was in force at a committed index, with the index of its entry; `nil` if it was
-    /// forgotten.
+    /// Returns the configuration that was in effect at a committed index, with the index of its log entry. Returns
+    /// `nil` if `index` is not committed or the configuration is no longer retained.
     public func configuration(
         at index: LogIndex
     ) -> (index: LogIndex, configuration: ClusterConfiguration)? {
@@ -39,30 +41,34 @@ extension RaftServer {
         return configurations.items.last { $0.index <= index }
     }
 
-    /// Whether this server was removed, as far as it knows: the committed configuration no longer names it, or another
-    /// server has said so. `false` on a leader, and on a server that was never a member.
+    /// Whether this member knows that it has been removed, either from the committed configuration or from another
+    /// member's notice. Always `false` on a leader, and on a joining member that has never been in a configuration.
     public var isRemoved: Bool { role != .leader && (removedAt != nil || isInNoConfiguration) }
 
-    /// Whether this server leads and knows what is committed, because the noop of its term is.
+    /// Whether this member is the leader and has committed the no-op entry of its term, so that its commit index is up
+    /// to date.
     public var readyToServe: Bool { role == .leader && commitIndex >= noopIndex }
 
-    /// The target of the leadership transfer for which this leader refuses proposals.
+    /// The target of the leadership transfer, or `nil` if this member is not currently rejecting proposals because of a
+    /// transfer.
     @inline(__always)
     public var transferTarget: ServerUID? { role == .leader && isPausedForTransfer ? transfer?.target : nil }
 
-    /// Whether this leader appends what is proposed to it. `propose` tells why it does not.
+    /// Whether this member is a leader that currently accepts proposals. If not, `propose` returns the reason.
     public var takesProposals: Bool { role == .leader && transferTarget == nil && !isRetiring && endIndex == nil }
 
-    /// Whether every other voter has confirmed entries of this leader in its term.
+    /// Whether every other voter has acknowledged entries from this leader in the current term.
     package var hasReachedAllVoters: Bool { peers.allSatisfy { !$0.isVoter || $0.progress.match > .zero } }
 
-    /// How many of the first bytes of a server replication needs.
+    /// The size in bytes of the leading stored properties of a `RaftServer`, which are the properties that replication
+    /// accesses.
     package static let replicationBytes = MemoryLayout<RaftServer>.offset(of: \.random) ?? 0
 
-    /// The memory outside of this value that replication needs.
+    /// The heap memory that replication accesses, for prefetching: the `peers` array on a leader, and nothing
+    /// otherwise.
     package var memory: MemoryRange { role == .leader ? MemoryRange(of: peers, upTo: 1_024) : MemoryRange() }
 
-    /// What this server knows about the other members. Replication state is meaningful on a leader only.
+    /// This member's view of each other member. The replication fields are meaningful only on a leader.
     public var peerOverview: [PeerOverview] {
         peers.map { peer in
             PeerOverview(
@@ -88,18 +94,19 @@ extension RaftServer: CustomStringConvertible {
 }
 
 extension RaftServer {
-    /// Whether the connection to another server's node is up.
+    /// Whether the connection to the node of the member `uid` is up.
     public func isUp(_ uid: ServerUID) -> Bool { upServers.contains(uid) }
 
-    // Each message or command asks the following. They change nothing, and are `mutating` only because the compiler
-    // would otherwise copy the whole server for a call from another module.
+    // The following methods run for every message or command. They change nothing, and are `mutating` only because the
+    // compiler would otherwise copy the whole `RaftServer` for a call from another module.
 
-    /// Whether another server is a member, and the connection to its node is up.
+    /// Whether `uid` is another member of the latest configuration and the connection to its node is up.
     package mutating func isMemberUp(_ uid: ServerUID) -> Bool {
         isLeaderUpAndVoter && leader == uid || position(of: uid).map { peers[$0].isUp } ?? false
     }
 
-    /// Whether `takesProposals` holds for the usual reason: it leads with a vote, and hands nothing over.
+    /// A fast check that implies `takesProposals`: this member is the leader and a voter, and neither a leadership
+    /// transfer nor the cluster's deletion is in progress.
     package mutating func leadsUndisturbed() -> Bool {
         role == .leader && transfer == nil && isVoter && endIndex == nil
     }

@@ -1,9 +1,9 @@
 import FlotillaWire
 
-// Who is up, and who confirms the leader. A cluster has no heartbeats of its own: the nodes monitor each other and
-// report to their servers.
+// Tracks which peers are reachable and which peers acknowledge the leader. A cluster sends no heartbeats of its own.
+// Instead, the nodes monitor each other and report changes to their members.
 extension RaftServer {
-    /// What `isLeaderUpAndVoter` must be.
+    /// Computes the value that `isLeaderUpAndVoter` caches.
     var findsLeaderUpAndVoter: Bool { peers.contains { $0.uid == leader && $0.isUp && $0.isVoter } }
 
     mutating func peerUp(_ uid: ServerUID, now: Instant, actions: inout Actions) {
@@ -18,7 +18,7 @@ extension RaftServer {
             repeatReadRound(to: position, actions: &actions)
             requestConfirmation(from: position, actions: &actions)
         } else if peers[position].isVoter {
-            // An earlier request may have been lost.
+            // Repeat the vote request if this member is campaigning, because an earlier request may have been lost.
             requestVote(from: uid, actions: &actions)
         }
     }
@@ -30,22 +30,24 @@ extension RaftServer {
             peers[position].isHeard = false
             isLeaderUpAndVoter = findsLeaderUpAndVoter
             if role == .leader { peers[position].progress.reset() }
-            // A follower that has been dropping entries may be needed for the majority now.
+            // Reset the reply timeouts, because a follower that has been dropping entries may now be needed for a
+            // majority.
             for other in peers.indices { peers[other].progress.endBackOff() }
         }
         if role == .follower, leader == uid { loseLeader(settings.lostLeaderDelay, now: now, actions: &actions) }
     }
 
-    /// Another server's view of the leadership. Nodes exchange these views after connecting, and whenever their digests
-    /// differ.
+    /// Handles a report of another member's term and leader. Nodes exchange these reports after connecting, and
+    /// whenever their digests (hashes of this state) differ.
     ///
-    /// A leader probes a member that does not confirm it. A follower whose leader claims something else starts its
-    /// election timer.
+    /// A leader probes a member that does not acknowledge it as leader. A follower starts its election timer if its
+    /// leader reports a different term or leader.
     mutating func peerState(
         _ uid: ServerUID, term peerTerm: Term, leader peerLeader: ServerUID?, now: Instant, actions: inout Actions
     ) {
         if position(of: uid) == nil, leader != uid, peerLeader != uid {
-            // It believes that it is a member, and no leader sends it the entries that would correct that.
+            // The reporting replica is not in the configuration, so no leader sends it the entries from which it would
+            // learn of its removal. Notify it directly.
             _ = answerNonMember(uid, actions: &actions)
         } else if role == .leader {
             guard let position = position(of: uid) else { return }
@@ -62,35 +64,37 @@ extension RaftServer {
         }
     }
 
-    /// Follower: the leader is gone or leads no more. This server campaigns unless it hears of another leader in time.
+    /// Makes a follower forget a leader that is unreachable or has stepped down, and starts the election timer with a
+    /// delay from `range`.
     mutating func loseLeader(_ range: ClosedRange<Duration>, now: Instant, actions: inout Actions) {
         isLeaderHeard = false
         set(role: .follower, leader: nil, termBefore: term, actions: &actions)
         armElectionTimer(range, now: now)
     }
 
-    /// Leader: has a member probed with the next flush.
+    /// On a leader, schedules a probe of the member `uid` for the next flush.
     mutating func requestProbe(of uid: ServerUID) {
         guard let position = position(of: uid), peers[position].isUp else { return }
         peers[position].progress.requestProbe()
         needsFlush = true
     }
 
-    /// Leader: asks a voter to confirm its leadership if no majority is heard.
+    /// On a leader that is not in contact with a majority, asks a lagging voter to acknowledge the leadership by
+    /// sending it a read round.
     ///
-    /// A probe is no substitute where the voter lacks entries. The reply to that has to wait for the voter's disk, or
-    /// for the installation of a snapshot, and this leader would step down meanwhile.
+    /// A probe is not sufficient for a voter that lacks entries. The reply to the probe waits for the voter's disk or
+    /// for the installation of a snapshot, and the leader could step down in the meantime.
     private func requestConfirmation(from position: Int, actions: inout Actions) {
         let peer = peers[position]
         guard quorumDeadline != nil, peer.isVoter, peer.isUp, !peer.isHeard, peer.progress.match < lastIndex else {
             return
         }
-        // No read waits for round 0.
+        // Use round number 0, which no read waits for, so that the reply only confirms leadership.
         actions.append(.send(.readRound(ReadRound(term: term, round: 0)), to: peer.uid))
     }
 
-    /// Leader: starts the timer after which it steps down when no majority is heard, and stops it when one is
-    /// (check-quorum).
+    /// Implements check-quorum on a leader. Starts the step-down timer when fewer than a majority of voters acknowledge
+    /// the leader, and stops the timer when a majority does.
     mutating func checkQuorum(now: Instant, actions: inout Actions) {
         guard role == .leader else { return }
         if isMajority({ $0.isHeard }) {

@@ -1,25 +1,27 @@
 import FlotillaWire
 
 extension RaftServer {
-    /// How many terms `shrink` skips.
+    /// The amount by which `shrink` increases the term. The large jump identifies a recovery from quorum loss in the
+    /// log.
     public static let termsSkipped: UInt64 = 65_536
 
-    /// Makes this server the only member of its cluster, without asking the others, and has it lead. (etcd calls this
-    /// "force new cluster".)
+    /// Makes this member the only member of its cluster without consulting the other members, and schedules its
+    /// election. etcd calls this operation "force new cluster".
     ///
-    /// Use it only when a majority is lost for good. Entries that only the others had are lost, and a lost member that
-    /// returns may still act for the old cluster. All entries in this server's log count as committed.
+    /// Use this method only when a majority has failed permanently. Entries that only the other members had are lost,
+    /// and a failed member that returns may still act for the old cluster. All entries in this member's log become
+    /// committed.
     ///
-    /// - Parameter member: this server, as a voter.
-    /// - Returns: the index of the new configuration, or why there was no change.
+    /// - Parameter member: This member, with the role of a voter.
+    /// - Returns: The log index of the new configuration, or the reason why the change was rejected.
     public mutating func shrink(
         to member: Member, now: Instant, actions: inout Actions
     ) -> Result<LogIndex, MembershipRefusal> {
         precondition(member.uid == uid && member.isVoter, "\(self) can't be left to \(member.id)")
         if endIndex != nil { return .failure(.ending) }
-        // The new term must not have a living leader. The others may also have ended the cluster in a term that this
-        // server has not heard of. By the size of the gap, a node that learns of that end later can tell that the
-        // cluster has gone on.
+        // Skip many terms, so that the new term cannot already have a leader. The other members may also have deleted
+        // the cluster in a term that this member has not seen. A node that later learns of that deletion can tell from
+        // the large gap that the cluster was recovered and still exists.
         let later = Term(min(term.rawValue + Self.termsSkipped, max(Limits.position, term.next.rawValue)))
         becomeFollower(in: later, vote: uid, now: now, actions: &actions)
         removedAt = nil
@@ -31,13 +33,15 @@ extension RaftServer {
         configurations.append(index: lastIndex, alone)
         adoptConfiguration(now: now)
         actions.append(.appendConfiguration(index: lastIndex, alone))
-        // It campaigns at the next tick, not here: the term must not change before the caller has written the entry.
+        // Campaign at the next tick instead of immediately, because the term must not change before the caller has
+        // written the configuration entry.
         electionDeadline = now
         deadline = earliestDeadline
         return .success(lastIndex)
     }
 
-    /// Has this server campaign in a later term than another one, unless it is in such a term.
+    /// Schedules an immediate election in a term later than `other`. Does nothing if this member's term is already
+    /// later.
     @available(
         *, deprecated, message: "An election does not show whether a cluster has ended. Use Event.triggerElection."
     )

@@ -13,8 +13,8 @@ extension RaftServer {
         }
     }
 
-    /// Follower: asks the leader again for all reads that it has not answered. Its node may have dropped the requests,
-    /// because it took this one's for down.
+    /// On a follower, resends all unanswered read index requests to the leader. The leader's node may have dropped the
+    /// requests while it considered this node to be down.
     func repeatForwardedReads(actions: inout Actions) {
         guard let leader else { return }
         for id in forwardedReads.unanswered {
@@ -22,8 +22,10 @@ extension RaftServer {
         }
     }
 
-    /// A read must see all that is committed now. A new leader knows what that is only when the noop of its term is
-    /// committed, so no read is answered before.
+    /// On a leader, queues a read for the next round of leadership confirmation.
+    ///
+    /// The read must observe every committed entry. A new leader knows the commit index only once the no-op entry of
+    /// its term is committed, so the read index is at least the index of that entry.
     private mutating func addRead(_ origin: ReadRounds.Origin) {
         reads.add(origin, index: max(commitIndex, noopIndex))
         needsFlush = true
@@ -47,8 +49,9 @@ extension RaftServer {
         }
     }
 
-    /// Leader: starts a round for all waiting reads, unless one is in flight. Reads that came after that one was sent
-    /// wait for the next: its replies may be older than they are.
+    /// On a leader, starts a round of leadership confirmation for all waiting reads, unless a round is already in
+    /// flight. Reads that arrive during a round wait for the next round, because the current round's replies may
+    /// predate them.
     mutating func startReadRound(now: Instant, actions: inout Actions) {
         guard !reads.isOut, !reads.waiting.isEmpty else { return }
         reads.start(now: now)
@@ -56,7 +59,8 @@ extension RaftServer {
         for position in peers.indices { repeatReadRound(to: position, actions: &actions) }
     }
 
-    /// Leader: when to repeat the round; `nil` if there is no voter to ask.
+    /// The time at which a leader resends the current read round, or `nil` if no reachable voter's reply is
+    /// outstanding.
     @inline(__always)
     var readRoundDeadline: Instant? {
         guard reads.isOut else { return nil }
@@ -65,13 +69,14 @@ extension RaftServer {
         return isOpen ? reads.sentAt + settings.electionTimeout : nil
     }
 
-    /// Leader: sends the round again to all voters that have not answered.
+    /// On a leader, resends the current read round to all reachable voters that have not replied.
     mutating func repeatReadRound(now: Instant, actions: inout Actions) {
         reads.sentAt = now
         for position in peers.indices { repeatReadRound(to: position, actions: &actions) }
     }
 
-    /// Leader: sends the current round, if there is one, to a voter that has not answered it.
+    /// On a leader, sends the current read round, if any, to the peer at `position` if that peer is a reachable voter
+    /// and has not replied.
     func repeatReadRound(to position: Int, actions: inout Actions) {
         let peer = peers[position]
         guard reads.isOut, peer.isVoter, peer.isUp, !reads.answered.contains(peer.uid) else { return }
@@ -82,8 +87,8 @@ extension RaftServer {
         if round.term >= term {
             guard acceptLeader(sender, in: round.term, now: now, actions: &actions) else { return }
         }
-        // The sender may have asked in an earlier term and lead this one by now. Round 0 keeps it from taking this
-        // reply for an answer to a current round.
+        // Reply to a request from an earlier term with round number 0. The sender may be leader of the current term by
+        // now, and must not mistake the reply for a confirmation of a current round.
         let reply = ReadRound(term: term, round: round.term == term ? round.round : 0)
         actions.append(.send(.readRoundReply(reply), to: sender))
     }
@@ -96,9 +101,9 @@ extension RaftServer {
         _ = finishReadRound(actions: &actions)
     }
 
-    /// Ends the current round if a majority of the voters has answered it.
+    /// Completes the current read round if a majority has confirmed it, and releases the round's reads.
     ///
-    /// - Returns: whether it has.
+    /// - Returns: Whether the round was completed.
     mutating func finishReadRound(actions: inout Actions) -> Bool {
         guard isMajority({ reads.answered.contains($0.uid) }) else { return false }
         for read in reads.finish() {

@@ -1,15 +1,15 @@
 import FlotillaWire
 
 extension RaftServer {
-    /// Handles a request from a server that is no member.
+    /// Handles a request from a sender that is not in the latest configuration.
     ///
-    /// A leader ignores it, so a removed server can't depose it. If the committed configuration does not name the
-    /// sender either, the sender is told that it was removed; a removed server never returns under the same identity.
-    /// To be sure of that, this server must know a leader, have been removed itself, or have all of the sender's log
-    /// committed.
+    /// A leader ignores such a request, so that a removed member cannot depose it. If the sender is not in the
+    /// committed configuration either, the sender is notified of its removal, because a removed member never rejoins
+    /// with the same ID. To be sure of the removal, this member must know a leader, have been removed itself, or have a
+    /// commit index that covers the sender's whole log.
     ///
-    /// - Parameter knowsMore: whether the sender's log ends at or before the local commit index.
-    /// - Returns: whether the request needs no other answer.
+    /// - Parameter knowsMore: Whether the sender's log ends at or before the local commit index.
+    /// - Returns: Whether the request needs no further handling.
     mutating func answerNonMember(_ sender: ServerUID, knowsMore: Bool = false, actions: inout Actions) -> Bool {
         guard role == .leader || isLeaderHeard || isRemoved || knowsMore else { return false }
         if committedConfiguration.member(sender) == nil {
@@ -19,11 +19,11 @@ extension RaftServer {
         return role == .leader
     }
 
-    /// Another server says that this one is not in the configuration that is committed at some index.
+    /// Handles a notice that this member is not in the configuration that is committed at the notice's index.
     ///
-    /// This server ignores that if its log names it only after that index, because the sender may be behind. If its log
-    /// names it at or before that index, the others have overwritten that entry, or a later configuration has never
-    /// arrived here.
+    /// The notice is ignored if the local log adds this member only after that index, because the sender may be
+    /// lagging. If the local log includes this member at or before that index, the notice is accepted: either the local
+    /// entry has been overwritten on the other members, or a later configuration never reached this member.
     mutating func receive(_ notice: Removed, now: Instant, actions: inout Actions) {
         let index = notice.committedIndex
         guard role != .leader, hasBeenMember, index > commitIndex else { return }

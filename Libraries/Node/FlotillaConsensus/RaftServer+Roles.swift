@@ -2,7 +2,8 @@ import FlotillaWire
 
 // Changes of term and role. All of them go through these functions, which keep the other fields consistent.
 extension RaftServer {
-    /// Sets term and vote, and has the caller write them. A term never falls, and a vote never changes within a term.
+    /// Sets the term and vote, and asks the caller to persist them. The term must not decrease, and a vote must not
+    /// change within a term.
     mutating func setHardState(_ state: HardState, actions: inout Actions) {
         guard state != hardState else { return }
         precondition(
@@ -12,7 +13,7 @@ extension RaftServer {
         actions.append(.persistHardState(state))
     }
 
-    /// Sets role and leader, and reports what has changed.
+    /// Sets the role and the leader, and appends a `roleChanged` or `leaderChanged` action for each change.
     mutating func set(role newRole: Role, leader newLeader: ServerUID?, termBefore: Term, actions: inout Actions) {
         if role != newRole {
             role = newRole
@@ -31,11 +32,11 @@ extension RaftServer {
         if let newLeader { noteLeaderForTransfer(newLeader, actions: &actions) }
     }
 
-    /// Becomes or stays a follower in `newTerm`, which is the current term or a later one.
+    /// Makes this member a follower in `newTerm`, which must be the current term or a later term.
     ///
     /// - Parameters:
-    ///   - vote: the vote to give in a later term, if any.
-    ///   - newLeader: the leader of that term, if known.
+    ///   - vote: The vote to record if `newTerm` is later than the current term.
+    ///   - newLeader: The leader of `newTerm`, if known.
     mutating func becomeFollower(
         in newTerm: Term, vote: ServerUID? = nil, leader newLeader: ServerUID? = nil, now: Instant,
         actions: inout Actions
@@ -59,10 +60,10 @@ extension RaftServer {
         }
     }
 
-    /// Accepts the sender of a message as the leader of its term.
+    /// Accepts the sender of a message as the leader of `leaderTerm`.
     ///
-    /// - Returns: `false` if this server leads that term itself or knows another leader of it. A term never has two
-    ///   leaders, so the message is wrong and must be ignored.
+    /// - Returns: `false` if this member is the leader of that term or knows a different leader of that term. A term
+    ///   never has two leaders, so the message is invalid and must be ignored.
     mutating func acceptLeader(_ sender: ServerUID, in leaderTerm: Term, now: Instant, actions: inout Actions) -> Bool {
         if leaderTerm == term, role == .follower, leader == sender {
             isLeaderHeard = true
@@ -74,10 +75,10 @@ extension RaftServer {
         return true
     }
 
-    /// Steps down if a message names a later term. A leader does so only for members, so that a removed server can't
-    /// depose it.
+    /// Becomes a follower if a message carries a later term. A leader steps down only if the sender is in the
+    /// configuration, so that a removed member cannot depose it.
     ///
-    /// - Returns: whether the term is later. The message needs no further handling then.
+    /// - Returns: Whether the message's term is later, in which case the message needs no further handling.
     mutating func stepDownIfLater(
         _ laterTerm: Term, from sender: ServerUID, now: Instant, actions: inout Actions
     ) -> Bool {
@@ -88,8 +89,8 @@ extension RaftServer {
         return true
     }
 
-    /// Begins to lead the term in which it was elected (section 5.2). It appends a noop, since a leader can only count
-    /// entries of its own term as committed (section 5.4.2).
+    /// Makes this member the leader of the term in which it was elected (section 5.2). Appends a no-op entry, because a
+    /// leader can commit entries by counting replicas only if they are from its own term (section 5.4.2).
     mutating func becomeLeader(now: Instant, actions: inout Actions) {
         precondition(
             campaignTerm == term && leader == nil && hardState.vote == uid && durableHardState == hardState,
@@ -110,7 +111,7 @@ extension RaftServer {
         needsFlush = true
     }
 
-    /// Clears the state that only a leader has, and aborts the reads that wait for it.
+    /// Clears the state that only a leader has, and aborts the reads that are waiting for leadership confirmation.
     private mutating func leaveLeadership(actions: inout Actions) {
         reads.failAll(term: term, actions: &actions)
         quorumDeadline = nil

@@ -3,14 +3,14 @@ import FlotillaWire
 // Snapshots, for followers that need entries which are no longer in the log (section 7). The caller stores and sends
 // the snapshots themselves.
 extension RaftServer {
-    /// Follower: a leader offers a snapshot. If this log is committed as far as the snapshot goes, it needs none: the
-    /// leader's log is the same there.
+    /// Handles a leader's offer of a snapshot. The follower requests the snapshot only if the snapshot extends beyond
+    /// its commit index, because its committed entries already match the leader's log.
     mutating func receive(_ offer: InstallSnapshot, from sender: ServerUID, now: Instant, actions: inout Actions) {
         guard offer.term >= term else {
             let reply = AppendReply(term: term, outcome: .stale)
             return actions.append(.send(.appendReply(reply), to: sender))
         }
-        // Leaves room for the indexes of later entries.
+        // Ignore invalid offers. The limit on the snapshot's index leaves enough unused indexes for later entries.
         guard offer.index.rawValue <= Limits.position / 2, offer.indexTerm <= offer.term, offer.index > .zero,
             acceptLeader(sender, in: offer.term, now: now, actions: &actions)
         else { return }
@@ -21,14 +21,13 @@ extension RaftServer {
         actions.append(.wantSnapshot(index: offer.index, term: offer.indexTerm, from: sender))
     }
 
-    /// A snapshot from the leader is durable here. If the log has the snapshot's last entry, the entries after it stay.
-    /// Any other log is replaced as a whole (figure 13).
+    /// Handles a snapshot from the leader that has become durable on this member. If the log contains the snapshot's
+    /// last entry, the later entries are kept. Otherwise the whole log is discarded (figure 13).
     mutating func install(
         index: LogIndex, term indexTerm: Term,
         configuration: (index: LogIndex, configuration: ClusterConfiguration), now: Instant, actions: inout Actions
     ) {
-        // The entries themselves arrived while the snapshot was being installed. The snapshot still makes them
-        // unnecessary.
+        // If the entries that the snapshot covers were committed here during its installation, only compact the log.
         guard index > commitIndex else { return compact(through: index) }
         if logTerms.term(at: index) == indexTerm {
             durableLog.cover(through: index)
@@ -39,16 +38,17 @@ extension RaftServer {
             configurations = ConfigurationHistory([configuration], commitIndex: index)
             verified = min(verified, index)
             acknowledged = min(acknowledged, index)
-            // No snapshot contains the end of a cluster.
+            // A snapshot never covers a cluster's deletion entry, so the new, empty log has no such entry.
             endIndex = nil
             actions.append(.resetLog(after: index, epoch: logEpoch))
         }
         advanceCommit(to: index)
         logTerms.compact(through: index)
-        // Every leader's log has what is committed.
+        // The snapshot covers only committed entries, which match the log of every leader.
         verified = max(verified, index)
         adoptConfiguration(now: now)
-        // The configuration in the snapshot may have taken this server's vote, or given it one.
+        // The snapshot's configuration may have changed whether this member is a voter, so stop the campaign or start
+        // the election timer if necessary.
         if role == .preCandidate || role == .candidate, !canCampaign {
             becomeFollower(in: term, now: now, actions: &actions)
         } else if role == .follower, leader == nil, electionDeadline == nil {
@@ -57,14 +57,14 @@ extension RaftServer {
         acknowledge(force: true, actions: &actions)
     }
 
-    /// The entries through an index are in a durable snapshot of this server.
+    /// Discards the log's terms through `index`, which a durable snapshot of this member now covers.
     mutating func compact(through index: LogIndex) {
         precondition(index <= commitIndex, "a snapshot through \(index) of what is not committed: \(self)")
         logTerms.compact(through: index)
         durableLog.cover(through: index)
     }
 
-    /// Leader: the transfer of a snapshot has ended. Probes the member again to find out where its log ends.
+    /// On a leader, handles the end of a snapshot transfer by probing the member again to find out where its log ends.
     mutating func snapshotEnded(_ uid: ServerUID) {
         guard role == .leader, let position = position(of: uid), peers[position].progress.state == .snapshot else {
             return

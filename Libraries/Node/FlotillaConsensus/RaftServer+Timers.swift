@@ -1,17 +1,17 @@
 import FlotillaWire
 
 extension RaftServer {
-    /// Sets `deadline`, after anything that may have started or stopped a timeout.
+    /// Recomputes `deadline`. Call this method after any operation that may have started or stopped a timer.
     @inline(__always)
     mutating func updateDeadline() {
-        // Most steps are those of a follower, which has no other timeout.
+        // Fast path: most steps run on followers, whose only timer is the election timer.
         if role == .follower, transfer == nil { deadline = electionDeadline } else { updateAnyDeadline() }
     }
 
     private mutating func updateAnyDeadline() { deadline = earliestDeadline }
 
-    /// The earliest time at which a timeout ends. Inlined, like other properties that each step reads: the compiler
-    /// would copy the whole server for a call.
+    /// The earliest time at which any timer expires. Like the other properties that every step reads, this property is
+    /// inlined because the compiler would otherwise copy the whole `RaftServer` for the call.
     @inline(__always)
     var earliestDeadline: Instant? {
         var earliest = Self.earlier(electionDeadline, Self.earlier(transfer?.deadline, transfer?.pauseEnd))
@@ -23,7 +23,7 @@ extension RaftServer {
         return earliest
     }
 
-    /// Leader: when a follower's reply is overdue; `nil` if none is awaited.
+    /// On a leader, returns the time at which a follower's reply becomes overdue, or `nil` if no reply is expected.
     @inline(__always)
     private func replyDeadline(of position: Int) -> Instant? {
         guard let since = peers[position].progress.awaitingSince, peers[position].isUp else { return nil }
@@ -40,7 +40,8 @@ extension RaftServer {
         }
         guard role == .leader else { return }
         if let quorumDeadline, quorumDeadline <= now {
-            // The majority may have another leader, so waiting clients should ask elsewhere.
+            // Step down after losing contact with a majority. The majority may have elected another leader, so waiting
+            // clients should try other members.
             return becomeFollower(in: term, now: now, actions: &actions)
         }
         for position in peers.indices {
@@ -51,29 +52,32 @@ extension RaftServer {
         if let deadline = readRoundDeadline, deadline <= now { repeatReadRound(now: now, actions: &actions) }
     }
 
-    /// Whether this server's leader has no vote in the latest configuration. Such a leader soon steps down, and this
-    /// server may not hear of it: once the leader is no member, its node is no longer known here.
+    /// Whether this member follows a leader that is not a voter in the latest configuration.
+    ///
+    /// Such a leader will soon step down. This member may not be notified, because it no longer receives reports about
+    /// the node of a removed member.
     @inline(__always)
     var isLeaderLeaving: Bool {
         guard let leader, role != .leader, !isLeaderUpAndVoter else { return false }
         return !peers.contains { $0.uid == leader && $0.isVoter }
     }
 
-    /// Follower: the leader was just heard. Stops the election timer, or restarts it if the leader is about to leave.
+    /// Updates a follower's election timer after contact with the leader. Stops the timer, or restarts it if the leader
+    /// has been removed or demoted and will soon step down.
     mutating func updateElectionTimer(now: Instant) {
         if isLeaderLeaving { armElectionTimer(settings.electionDelay, now: now) } else { electionDeadline = nil }
     }
 
-    /// Starts the election timer with a random time from `range`, or stops it if this server may not campaign. A server
-    /// that is reluctant to lead waits longer.
+    /// Starts the election timer with a random delay from `range`, or stops the timer if this member may not campaign.
+    /// The delay is extended if `isReluctantToLead` or `isLastChoice` is set.
     mutating func armElectionTimer(_ range: ClosedRange<Duration>, now: Instant) {
         guard canCampaign else { return electionDeadline = nil }
         let restraint = isReluctantToLead ? settings.reluctance : isLastChoice ? settings.electionTimeout : .zero
         electionDeadline = now + random.duration(in: range) + restraint
     }
 
-    /// The range of the random wait for the end of an election. It widens after several campaigns without a leader:
-    /// messages then probably take longer than the rivals' waits differ.
+    /// The range of the random election timeout. The range widens after several elections without a winner, because the
+    /// network latency is then probably larger than the differences between the candidates' timeouts.
     var electionDelay: ClosedRange<Duration> {
         let usual = settings.electionDelay
         guard campaignCount > Self.usualCampaigns else { return usual }
@@ -82,7 +86,7 @@ extension RaftServer {
 
     private static let usualCampaigns = 2
 
-    /// Whether it requests pre-votes or votes.
+    /// Whether this member is requesting pre-votes or votes.
     private var isCampaigning: Bool { role == .preCandidate || role == .candidate }
 
     private static func earlier(_ left: Instant?, _ right: Instant?) -> Instant? {

@@ -1,19 +1,22 @@
 import FlotillaWire
 
-// Answers to pre-vote and vote requests (section 5.4.1; Ongaro 2014, sections 4.2.3 and 9.6).
+// The voter's side of elections: responding to pre-vote and vote requests (section 5.4.1; Ongaro 2014, sections 4.2.3
+// and 9.6).
 extension RaftServer {
     mutating func receive(_ request: VoteRequest, from sender: ServerUID, now: Instant, actions: inout Actions) {
         let isMember = position(of: sender) != nil
-        // A server that was added and is not known here yet has more: it campaigns only once its own log names it.
+        // An unknown sender whose log ends within the local committed log cannot be a newly added member. A new member
+        // campaigns only once its own log contains the configuration that adds it.
         let knowsMore = request.lastIndex <= commitIndex
         guard isMember || !answerNonMember(sender, knowsMore: knowsMore, actions: &actions) else { return }
         if role == .follower, leader == sender, request.term > term {
-            // A leader campaigns for a later term only after it has stepped down.
+            // The leader is campaigning for a later term, so it must have stepped down.
             loseLeader(settings.electionDelay, now: now, actions: &actions)
         }
         guard !protectsLeader(from: request) else {
             refuse(request, from: sender, actions: &actions)
-            // The sender does not hear this leader, or has a later term that this leader must learn of.
+            // Probe the sender, which has either lost contact with this leader or has a later term that this leader
+            // must learn.
             if role == .leader { requestProbe(of: sender) }
             return
         }
@@ -21,7 +24,8 @@ extension RaftServer {
             guard wouldVote(request, for: sender) else { return refuse(request, from: sender, actions: &actions) }
             guard !holdsBackPreVote(for: sender, request) else {
                 refuse(request, from: sender, actions: &actions)
-                // The sender may have refused this server's own request because it still heard the leader then.
+                // Repeat this member's own pre-vote request. The sender may have rejected the earlier request while it
+                // was still in contact with the leader.
                 return requestVote(from: sender, actions: &actions)
             }
             reply(to: request, granted: true, term: request.term, sender: sender, actions: &actions)
@@ -30,8 +34,8 @@ extension RaftServer {
         }
     }
 
-    /// Whether this server hears a leader, and so helps nobody else to get elected. Transfers that the leader itself
-    /// has started are exempt.
+    /// Whether the request must be rejected because this member is, or is in contact with, a working leader (leader
+    /// stickiness). Elections that result from a leadership transfer are exempt.
     private func protectsLeader(from request: VoteRequest) -> Bool {
         let hearsLeader: Bool
         switch role {
@@ -42,8 +46,8 @@ extension RaftServer {
         return hearsLeader && !(request.kind == .transfer && request.term == term.next)
     }
 
-    /// Whether the log that a request describes is at least as up to date as this one: its last term is later, or equal
-    /// and the log no shorter. So every elected server has all committed entries.
+    /// Whether the candidate's log is at least as up to date as the local log: its last term is later, or the last
+    /// terms are equal and its log is no shorter. This rule ensures that every leader has all committed entries.
     private func isUpToDate(_ request: VoteRequest) -> Bool {
         (request.lastTerm, request.lastIndex) >= (lastTerm, lastIndex)
     }
@@ -54,12 +58,12 @@ extension RaftServer {
         return isFree && isUpToDate(request)
     }
 
-    /// Whether to hold back the pre-vote for a rival with the same log.
+    /// Whether to withhold a pre-vote from a rival pre-candidate with an equally up-to-date log, to avoid a split vote.
     ///
-    /// When a leader's connections break, its followers campaign almost at once. If two granted each other's pre-votes,
-    /// both would raise their terms and vote for themselves, and neither could win. So the one with the higher identity
-    /// holds its pre-vote back, and the other's helps it to win. That endangers nothing, and lasts only for a moment,
-    /// since the higher one may be unable to win.
+    /// When a leader's connections break, its followers campaign almost simultaneously. If two followers granted each
+    /// other's pre-votes, both would vote for themselves and neither could win. The member with the higher ID therefore
+    /// withholds its pre-vote, and wins with the pre-vote of the other member. Withholding a pre-vote does not affect
+    /// safety. It lasts only until the first retry, because the member with the higher ID may be unable to win.
     private func holdsBackPreVote(for sender: ServerUID, _ request: VoteRequest) -> Bool {
         role == .preCandidate && isFirstVoteRound && isVoter && !isReluctantToLead && !isLastChoice && !isAtGate
             && sender < uid
@@ -68,8 +72,8 @@ extension RaftServer {
             && peers.contains { $0.uid == sender && $0.isVoter }
     }
 
-    /// Grants or refuses a vote. After granting it, this server restarts its election timer, so that the candidate has
-    /// time to win.
+    /// Grants or rejects a vote request. Granting the vote restarts this member's election timer, so that the candidate
+    /// has time to win.
     private mutating func vote(_ request: VoteRequest, for sender: ServerUID, now: Instant, actions: inout Actions) {
         let isGranted = wouldVote(request, for: sender)
         if request.term > term {

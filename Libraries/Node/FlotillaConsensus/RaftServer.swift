@@ -1,8 +1,8 @@
-// FlotillaConsensus is Raft for one member of one cluster, without I/O.
+// FlotillaConsensus implements Raft for one member of one cluster, without any I/O.
 //
-// `RaftServer` is a value. The caller reports what happens (`Event`), and carries out what the server asks for
-// (`Action`). The server has no thread, reads no clock and never sees the bytes of an entry: it knows the terms of its
-// log (`LogTerms`) and, in `flush`, the lengths of the entries (`LogExtents`). The caller owns the log, the disk, the
+// `RaftServer` is a value type. The caller passes it inputs (`Event`) and performs the operations that it requests
+// (`Action`). It has no thread, reads no clock and never sees the contents of an entry. It knows only the terms of the
+// log (`LogTerms`) and, in `flush`, the sizes of the entries (`LogExtents`). The caller owns the log, the disk, the
 // network, the snapshots and the state machine.
 //
 // The main loop:
@@ -18,19 +18,20 @@
 //         sleep(until: server.deadline)
 //     }
 //
-// The caller must
+// The caller must:
 //
-// - step events in the order in which they happened, with a time that never goes back;
-// - carry out actions in their order, and those of an `appendEntries` before the next event, since `accept` refers to
-//   the entries that came with it;
-// - write terms, votes, entries and truncations of a server to disk in that order too, and report with
-//   `hardStateDurable` and `entriesDurable` what is durable. Messages need not wait for the disk: the server holds back
-//   those that depend on a write until that is reported;
-// - append proposed entries to the log before the next `flush`, which is where a leader sends them;
-// - report with `peerUp`, `peerDown` and `peerState` which servers are reachable and whom they follow. There are no
-//   heartbeats: nodes monitor each other once for all their clusters, so an idle cluster is silent.
+// - Pass events in the order in which they occurred, with a time that never decreases.
+// - Perform actions in order. The actions of an `appendEntries` event must be performed before the next event, because
+//   `accept` refers to the entries of that event.
+// - Write a member's terms, votes, entries and truncations to disk in the same order, and report completed writes with
+//   `hardStateDurable` and `entriesDurable`. Messages can be sent without waiting for the disk, because `RaftServer`
+//   itself delays any message that depends on a write.
+// - Append proposed entries to the log before the next `flush`, in which a leader sends them.
+// - Report with `peerUp`, `peerDown` and `peerState` which members are reachable and which leader each follows. There
+//   are no per-cluster heartbeats. Nodes monitor each other on behalf of all their clusters, so an idle cluster sends
+//   no messages.
 //
-// Where to find what (`+` stands for `RaftServer+`):
+// The files by topic (`+` stands for `RaftServer+`):
 //
 //     terms, votes, leaders      +Roles, +Timers, +Election (pre-vote, vote), +Voting (the voters' side)
 //     log replication            +LeaderReplication, Progress, +FollowerReplication, LogTerms, DurableLog, +Commit
@@ -38,8 +39,8 @@
 //     linearizable reads         +ReadIndex, ReadRounds
 //     leadership transfer        +LeadershipTransfer
 //     members, learners          +MembershipChanges, +Configuration, ConfigurationHistory, +RemovedMembers
-//     snapshots, compaction      +Snapshots
-//     end of a cluster           +ClusterDeletion; +QuorumLossRecovery when a majority is lost for good
+//     snapshots, compaction      +SnapshotInstall
+//     deletion, quorum loss      +ClusterDeletion, +QuorumLossRecovery
 //     state for callers, tests   +Overview, +Invariants
 //
 // Comments cite "In Search of an Understandable Consensus Algorithm" (Ongaro and Ousterhout 2014) by section and figure
@@ -47,31 +48,33 @@
 
 import FlotillaWire
 
-/// One member of a Raft cluster, as a value: events go in, actions come out. The top of this file says how to drive it.
+/// The Raft state of one member of a cluster, which consumes `Event` values and produces `Action` values. The comment
+/// at the top of this file describes how to drive it.
 public struct RaftServer: Sendable {
-    /// The identity of this server and its storage.
+    /// The unique ID of this member and its storage.
     public let uid: ServerUID
     /// The role in the current term.
     public internal(set) var role: Role = .follower
-    /// The leader of the current term; `nil` while none is known, and after contact with it was lost.
+    /// The leader of the current term, or `nil` if no leader is known or contact with the leader has been lost.
     public internal(set) var leader: ServerUID?
-    /// The log is known to be committed through this index. Never falls.
+    /// The highest log index that is known to be committed. Never decreases.
     public internal(set) var commitIndex: LogIndex
-    /// Whether the caller must call `flush` at the end of the turn.
+    /// Whether the caller must call `flush` after the current batch of events.
     public internal(set) var needsFlush = false
-    /// When the caller must step `tick`; `nil` while no timeout is running, as in an idle cluster.
+    /// The time at which the caller must report `Event.tick`, or `nil` if no timer is running, as in an idle cluster.
     public internal(set) var deadline: Instant?
     /// The current term and vote. The caller may still be writing them to disk.
     public internal(set) var hardState: HardState
     /// The terms of all entries in the log, durable or not.
     public internal(set) var logTerms: LogTerms
-    /// The index of the entry that ends (deletes) the cluster, committed or not; `nil` when the log has none.
+    /// The index of the entry that deletes the cluster, whether or not it is committed, or `nil` if the log has no such
+    /// entry.
     public internal(set) var endIndex: LogIndex?
 
     /// The latest term and vote that are known to be on disk.
     var durableHardState: HardState
     var durableLog: DurableLog
-    /// The settings that replication needs.
+    /// The flow-control limits and the reply timeout for replication, copied from `settings`.
     let window: Window
     var configurations: ConfigurationHistory
     /// All other members, in the order of the latest configuration.
@@ -82,63 +85,76 @@ public struct RaftServer: Sendable {
     package internal(set) var formatLevel = FormatLevel.original
     /// Whether the latest configuration has a learner that is to become a voter.
     var hasPromotable = false
-    /// Whether this server was a member, and neither the committed configuration nor a later one names it.
+    /// Whether this member was once in a configuration, but is in neither the committed configuration nor any later
+    /// one.
     var isInNoConfiguration = false
 
-    /// When to start a campaign. `nil` on a leader, while a leader is heard, and on a server that must not campaign.
+    /// The time at which the election timer expires. `nil` on a leader, on a follower in contact with its leader, and
+    /// on a member that may not campaign.
     var electionDeadline: Instant?
-    /// The committed index at which another server said that this one is no member any more.
+    /// The commit index in the notice by which another member reported this member's removal, or `nil` if no such
+    /// notice applies.
     var removedAt: LogIndex?
     /// Whether the caller forbids campaigning (`Event.unfitToLead`).
     public internal(set) var isUnfitToLead = false
-    /// Whether other members should lead if any can (`Event.reluctantToLead`).
+    /// Whether this member delays its campaigns and rejects leadership transfers because it cannot serve clients
+    /// (`Event.reluctantToLead`).
     public internal(set) var isReluctantToLead = false
-    /// Whether the caller wants other members to lead, although this one could.
+    /// Whether the caller prefers other members as leader, although this member is able to be leader.
     package internal(set) var isLastChoice = false
-    /// Whether the caller has a say between pre-vote and vote: see `isAtGate`.
+    /// Whether this member waits for the caller to call `passGate` after it wins a pre-vote and before it requests
+    /// votes.
     package var isGated = false
 
-    /// Follower: whether the leader has been heard since its connection came up.
+    /// On a follower: whether a message from the leader has arrived since the connection to the leader was established.
     var isLeaderHeard = false
-    /// Follower: whether the leader is a voter among `peers`, and up. Saves each message a look at them.
+    /// On a follower: whether the leader is a reachable voter in `peers`. Cached to avoid searching `peers` for every
+    /// message.
     var isLeaderUpAndVoter = false
-    /// Follower: the log matches that of this term's leader through this index.
+    /// On a follower: the index through which the log is known to match the log of the current term's leader.
     var verified: LogIndex = .zero
-    /// Follower: the highest index acknowledged to this term's leader. At most `verified`, and durable.
+    /// On a follower: the highest index acknowledged to the current term's leader. Never exceeds `verified` or
+    /// `durableIndex`.
     var acknowledged: LogIndex = .zero
-    /// Follower: whether the leader waits for a reply, even one that acknowledges nothing new.
+    /// On a follower: whether a reply must be sent to the leader once the term is durable, even if the reply
+    /// acknowledges no new entries.
     var isReplyOwed = false
 
-    /// Leader: the index of the noop that began its term.
+    /// On a leader: the index of the no-op entry that it appended at the start of its term.
     var noopIndex: LogIndex = .zero
-    /// Leader: when to step down; `nil` while a majority is heard.
+    /// On a leader: the time at which it steps down for lack of a quorum, or `nil` while it is in contact with a
+    /// majority.
     var quorumDeadline: Instant?
     var reads: ReadRounds
     var transfer: Transfer?
 
-    // Replication does not need the rest. It comes last, so that the properties above share few lines of the cache.
+    // Replication does not access the remaining properties. They come last, so that the properties above occupy as few
+    // cache lines as possible.
 
     var random: SplitMix64
     /// Timeouts and size limits.
     public let settings: RaftSettings
-    /// The servers whose connection is up. Includes servers that are no members: they may become members later.
+    /// The IDs of the replicas whose nodes are connected. Includes replicas outside the configuration, because they may
+    /// be added later.
     var upServers: [ServerUID] = []
-    /// Whether any configuration in this server's log has named it. `false` on a server that is still joining.
+    /// Whether this member has ever appeared in a configuration in its own log. `false` while the member is still
+    /// joining.
     public internal(set) var hasBeenMember = false
-    /// While campaigning: when to send the vote requests again to voters that have not granted them. Requests and
-    /// replies can get lost where one node counts the other as down, but not the reverse.
+    /// During a campaign: the time at which to resend the request to the voters that have not granted it. Requests and
+    /// replies can be lost when only one of two nodes considers the other to be down.
     var voteRetryDeadline: Instant?
-    /// Whether this campaign's requests have been sent only once so far. During that time a pre-candidate holds back
-    /// its pre-vote from rivals with the same log (`holdsBackPreVote`).
+    /// Whether the current campaign's requests have been sent only once so far. During that time, a pre-candidate may
+    /// withhold its pre-vote from a rival with an equally up-to-date log (`holdsBackPreVote`).
     var isFirstVoteRound = false
-    /// Whether this server has cut a lost election short since a leader was last known. It does so only once.
+    /// Whether this member has shortened its election timer after a split vote since a leader was last known. The timer
+    /// is shortened only once.
     var hasRetriedEarly = false
-    /// The term in which this server campaigns; zero once that term has a leader, and after a start.
+    /// The term in which this member became a candidate. Zero after startup, and once that term has a leader.
     ///
-    /// Votes for any other term must not count: the members may have changed since, or this server may have led that
-    /// term already.
+    /// Votes for any other term must not count, because the membership may have changed since, or this member may
+    /// already have been leader of that term.
     var campaignTerm = Term.zero
-    /// How many elections this server has started since a leader was last known.
+    /// The number of elections that this member has started since a leader was last known.
     var campaignCount = 0
     /// The kind of vote that this candidate requests.
     var campaignKind: VoteRequest.Kind = .vote
@@ -146,13 +162,14 @@ public struct RaftServer: Sendable {
     var pendingVote: (reply: VoteReply, to: ServerUID)?
     var forwardedReads: ForwardedReads
 
-    /// Starts a server from what is on its disk.
+    /// Creates a member from the state recovered from its disk.
     ///
     /// - Parameters:
-    ///   - recovered: must have no `inconsistency`.
-    ///   - seed: decides the random delays and the first request numbers. It must differ between servers and between
-    ///     starts: with a seed from before a crash, a late reply to an old query could answer a new one with old state.
-    ///   - now: the current time.
+    ///   - recovered: The recovered state. Its `inconsistency` must be `nil`.
+    ///   - seed: Determines the random delays and the initial request numbers. The seed must differ between members and
+    ///     between restarts. If a seed from before a crash were reused, a delayed reply to an old query could answer a
+    ///     new query with stale state.
+    ///   - now: The current time.
     public init(uid: ServerUID, settings: RaftSettings, recovered: RecoveredState, seed: UInt64, now: Instant) {
         precondition(recovered.inconsistency == nil, "can't start \(uid): \(recovered.inconsistency ?? "")")
         self.uid = uid
@@ -174,7 +191,7 @@ public struct RaftServer: Sendable {
         adoptConfiguration(now: now)
         let isFresh = hardState.term == .zero && lastIndex == .zero
         armElectionTimer(isFresh ? settings.freshStartDelay : settings.electionDelay, now: now)
-        // An only voter has nobody to wait for.
+        // A sole voter campaigns immediately, because no other member can be leader.
         if canCampaign, isVoter, configuration.voters.count == 1 { electionDeadline = now }
         deadline = earliestDeadline
     }
@@ -211,7 +228,7 @@ public struct RaftServer: Sendable {
         endStep(now: now, actions: &actions)
     }
 
-    // The next two are what `step` does for their events. They save the most frequent steps the copies of an `Event`.
+    // The next two overloads handle the most frequent events without the cost of constructing and copying an `Event`.
 
     /// Like `step` with `Event.message`.
     package mutating func step(
@@ -256,18 +273,20 @@ public struct RaftServer: Sendable {
         }
     }
 
-    /// Ends a turn: sends what has gathered since the last call. Only a leader has anything to send.
+    /// Sends the messages that have accumulated since the last call. Call this method after each batch of events. Only
+    /// a leader has anything to send.
     ///
-    /// Each follower with room in its window gets one `AppendEntries`, or several while it catches up; a commit notice,
-    /// if no other message tells it the commit index; and a read round, if queries wait for one. A leader whose loss of
-    /// its vote is committed then steps down.
+    /// Each follower that is within its flow-control limits receives one `AppendEntries`, or several while it catches
+    /// up. It also receives a commit notice if no other message carries the commit index, and a read round if queries
+    /// are waiting. Finally, a leader whose removal or demotion is committed steps down.
     ///
-    /// - Parameter log: the lengths of this server's entries.
+    /// - Parameter log: Provides the sizes of this member's log entries.
     public mutating func flush(log: some LogExtents, now: Instant, actions: inout Actions) {
         flush(log: log, links: UnlimitedLinks(), now: now, actions: &actions)
     }
 
-    /// Has the next flush send entries that have waited for room on a connection.
+    /// Notifies a leader that a congested connection has capacity again, so that the next flush sends the waiting
+    /// entries.
     package mutating func linkHasCapacity() { if role == .leader { needsFlush = true } }
 
     /// Like `flush`, but sends only as many entries as the connections allow.
@@ -281,10 +300,10 @@ public struct RaftServer: Sendable {
         updateDeadline()
     }
 
-    /// Whether another server can really have reached this term.
+    /// Whether `other` is a term that another member can plausibly have reached.
     ///
-    /// Each election raises the term by one, so no member falls 2^32 terms behind. Believing a far later term would be
-    /// permanent, and would leave few or no terms for later elections.
+    /// Each election increments the term by one, so no member falls 2^32 terms behind. Adopting a much later term would
+    /// be irreversible, and would leave few or no terms for later elections.
     public func isCredible(_ other: Term) -> Bool {
         other.rawValue <= Limits.position && other.rawValue <= term.rawValue + Self.termsAhead
     }

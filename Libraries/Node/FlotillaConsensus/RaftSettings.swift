@@ -67,7 +67,7 @@ public struct RaftSettings: Hashable, Sendable {
     /// The additional election delay of a member that should avoid becoming leader (`isReluctantToLead`).
     var reluctance: Duration { electionTimeout * 4 }
 
-    /// The range of the random wait before the next election once the current one can't be won.
+    /// The range of the shortened random delay before a candidate retries after a split vote that no member can win.
     var lostElectionDelay: ClosedRange<Duration> { electionTimeout / 8...electionTimeout / 4 }
 }
 

@@ -1,12 +1,13 @@
 import FlotillaWire
 
-/// A leader's linearizable reads that wait until a majority confirms its leadership (Ongaro 2014, section 6.4).
+/// A leader's linearizable reads that are waiting for a majority to confirm its leadership (Ongaro 2014, section 6.4).
+/// Reads are confirmed in batches, and each exchange of confirmation messages is a *round*.
 struct ReadRounds: Sendable {
     /// Where a read came from.
     enum Origin: Equatable, Sendable {
-        /// A query on this server.
+        /// A query on the leader itself.
         case local(token: UInt64)
-        /// A query on a follower, with the follower's number for its request.
+        /// A query on a follower. `id` is the number of the follower's read index request.
         case follower(ServerUID, id: UInt64)
     }
 
@@ -15,14 +16,14 @@ struct ReadRounds: Sendable {
         var index: LogIndex
     }
 
-    /// The number of the current or last round. It is unique for this server over all terms, so a late reply can't
-    /// confirm a later round.
+    /// The number of the current or most recent round. This member never reuses a number, even in another term, so a
+    /// delayed reply cannot confirm a later round.
     private(set) var number: UInt64
-    /// The reads that the current round serves. All of them came before its first message was sent.
+    /// The reads that the current round confirms. All of them arrived before the round's first message was sent.
     private(set) var serving: [Read] = []
-    /// The reads that came later and need the next round.
+    /// The reads that arrived after the current round started, and must wait for the next round.
     private(set) var waiting: [Read] = []
-    /// The servers that have answered the current round.
+    /// The members that have replied to the current round.
     private(set) var answered: [ServerUID] = []
     /// When the current round was last sent.
     var sentAt: Instant = .zero
@@ -30,7 +31,7 @@ struct ReadRounds: Sendable {
     /// Whether a round is in flight.
     var isOut: Bool { !serving.isEmpty }
 
-    /// - Parameter start: the number before that of the first round.
+    /// Creates an empty queue of reads whose first round has the number `start + 1`.
     init(after start: UInt64) { number = start }
 
     mutating func add(_ origin: Origin, index: LogIndex) { waiting.append(Read(origin: origin, index: index)) }
@@ -44,9 +45,9 @@ struct ReadRounds: Sendable {
         sentAt = now
     }
 
-    /// Records an answer.
+    /// Records a member's reply to a round.
     ///
-    /// - Returns: whether it is a first answer to the current round.
+    /// - Returns: Whether the reply is the member's first reply to the current round.
     mutating func answer(from server: ServerUID, round: UInt64) -> Bool {
         guard isOut, round == number, !answered.contains(server) else { return false }
         answered.append(server)
@@ -79,8 +80,10 @@ struct ForwardedReads: Sendable {
     private var lastID: UInt64
     private var open: [(id: UInt64, token: UInt64)] = []
 
-    /// - Parameter start: the number before that of the first request. It must differ between starts of the server: a
-    ///   reply to a request from before a crash must not answer a later read.
+    /// Creates an empty list of forwarded reads whose first request has the number `start + 1`.
+    ///
+    /// `start` must differ each time the member starts, so that a reply to a request from before a crash cannot answer
+    /// a later read.
     init(start: UInt64) { lastID = start }
 
     /// Adds a read and returns the number for its request to the leader.
@@ -90,7 +93,7 @@ struct ForwardedReads: Sendable {
         return lastID
     }
 
-    /// The numbers of the requests that are not answered.
+    /// The numbers of the read index requests that the leader has not answered yet.
     var unanswered: [UInt64] { open.map(\.id) }
 
     /// Removes a forwarded read and returns its token, or `nil` if the read was already answered or aborted.
@@ -99,7 +102,7 @@ struct ForwardedReads: Sendable {
         return open.remove(at: position).token
     }
 
-    /// Aborts all reads, because the leader that was asked is lost.
+    /// Aborts all forwarded reads. Called when the leader or the term changes.
     mutating func failAll(actions: inout Actions) {
         for read in open { actions.append(.readAborted(token: read.token)) }
         open.removeAll(keepingCapacity: true)

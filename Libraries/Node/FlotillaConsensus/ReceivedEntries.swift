@@ -1,16 +1,17 @@
 import FlotillaWire
 
-/// An `AppendEntries` and what consensus must know of its entries.
+/// A received `AppendEntries` message, with the metadata of its entries that the consensus algorithm needs.
 struct ReceivedEntries {
     var message: AppendEntries
     var terms: [TermRun]
     var configurations: [(index: LogIndex, configuration: ClusterConfiguration)]
-    /// The first of the entries that ends the cluster; `nil` if none does.
+    /// The index of the first received entry that deletes the cluster, or `nil` if there is no such entry.
     var endIndex: LogIndex?
 
-    /// Whether the parts fit together: the runs ascend and cover exactly the entries, no term is later than the
-    /// sender's, and the configurations and the end are among the entries. The message comes from another node, so one
-    /// that does not fit is dropped.
+    /// Whether the message and its metadata are consistent. A malformed message from another node is dropped.
+    ///
+    /// The term runs must ascend and cover exactly the received entries, no term may be later than the sender's term,
+    /// and the indexes of the configurations and of the deletion entry must lie within the received entries.
     var isWellFormed: Bool {
         let (last, overflow) = message.previousIndex.rawValue.addingReportingOverflow(
             UInt64(clamping: message.count))
@@ -20,7 +21,7 @@ struct ReceivedEntries {
         return areTermsWellFormed && areConfigurationsWellFormed && isEndAmongThem
     }
 
-    /// The term of one of the entries.
+    /// Returns the term of the received entry at `index`.
     func term(at index: LogIndex) -> Term? { terms.last { $0.first <= index }?.term }
 
     private var isEndAmongThem: Bool {

@@ -1,23 +1,24 @@
 import FlotillaWire
 
-/// What a server starts from. All of it is on disk.
+/// The durable state from which a member starts.
 public struct RecoveredState: Sendable {
     /// The last term and vote.
     public var hardState: HardState
-    /// The terms of the log.
+    /// The terms of the entries in the log.
     public var logTerms: LogTerms
-    /// The configurations in the log, ascending by index. The first one may be the initial configuration, at index 0,
-    /// or that of a snapshot.
+    /// The configurations in the log, in ascending order of index. The first may be the initial configuration, at index
+    /// 0, or the configuration of a snapshot.
     public var configurations: [(index: LogIndex, configuration: ClusterConfiguration)]
-    /// The log is known to be committed through this index, for example because it was applied.
+    /// An index through which the log is known to be committed, for example because the entry at that index was
+    /// applied.
     public var commitFloor: LogIndex
-    /// The index of the entry that ends the cluster; `nil` if there is none.
+    /// The index of the entry that deletes the cluster, or `nil` if the log has no such entry.
     public var endIndex: LogIndex?
-    /// The epoch for the next appends. If the server ran before in this process, it must be later than the epoch of any
-    /// durable notice that may still arrive.
+    /// The initial value of `RaftServer.logEpoch`. If the member has run before in this process, the value must be
+    /// higher than the epoch of any durability notice that may still arrive.
     public var epoch: LogEpoch
 
-    /// A state with these parts.
+    /// Creates a recovered state from its components.
     public init(
         hardState: HardState, logTerms: LogTerms,
         configurations: [(index: LogIndex, configuration: ClusterConfiguration)], commitFloor: LogIndex,
@@ -31,15 +32,15 @@ public struct RecoveredState: Sendable {
         self.commitFloor = commitFloor
     }
 
-    /// The state of a new server, which has only a configuration.
+    /// Returns the state of a new member, which has an initial configuration, term 0 and an empty log.
     public static func fresh(_ configuration: ClusterConfiguration) -> RecoveredState {
         RecoveredState(
             hardState: .initial, logTerms: LogTerms(), configurations: [(index: .zero, configuration: configuration)],
             commitFloor: .zero)
     }
 
-    /// Why a server can't start from this state; `nil` if it can. Check it before starting one from what was read from
-    /// a disk: `RaftServer.init` traps.
+    /// A description of why a member cannot start from this state, or `nil` if the state is consistent. Check this
+    /// property for any state read from disk, because `RaftServer.init` traps on an inconsistent state.
     public var inconsistency: String? {
         if hardState.term < logTerms.lastTerm {
             return "the log ends with term \(logTerms.lastTerm) but the last term on record is \(hardState.term)"
@@ -64,7 +65,7 @@ extension RaftServer {
     /// Whether the current term and vote are on disk.
     public var isHardStateDurable: Bool { durableHardState == hardState }
 
-    /// The state that this server would recover after a restart, once all its writes are durable.
+    /// The state that this member would recover after a restart, once all its writes are durable.
     public var stateToRecover: RecoveredState {
         RecoveredState(
             hardState: hardState, logTerms: logTerms, configurations: configurations.items,

@@ -1,11 +1,11 @@
-/// The role of a server in its current term.
+/// The Raft role of a member in its current term.
 public enum Role: Equatable, Hashable, Sendable {
-    /// Takes entries from a leader, or waits for one.
+    /// The member accepts entries from a leader, or waits for a leader to be elected.
     case follower
-    /// Asks the voters for pre-votes, before it raises its term (Ongaro 2014, section 9.6).
+    /// The member is requesting pre-votes, and has not yet incremented its term (Ongaro 2014, section 9.6).
     case preCandidate
-    /// Requests votes in its current term.
+    /// The member is requesting votes in its current term.
     case candidate
-    /// Leads its current term.
+    /// The member is the leader of its current term.
     case leader
 }

@@ -1,12 +1,12 @@
-/// A small, seeded random number generator (Steele, Lea and Flood 2014). Each server has its own, so a run can be
-/// repeated from its seeds. Not for secrets.
+/// A small, seeded random number generator (Steele, Lea and Flood 2014). Each member has its own generator, so a run
+/// can be reproduced from its seeds. The generator is not cryptographically secure.
 public struct SplitMix64: RandomNumberGenerator, Hashable, Sendable {
     private var state: UInt64
 
-    /// A generator that always gives the same sequence for the same seed.
+    /// Creates a generator that always produces the same sequence for the same seed.
     public init(seed: UInt64) { state = seed }
 
-    /// The next 64 bits.
+    /// Returns the next 64 random bits.
     public mutating func next() -> UInt64 {
         state &+= 0x9E37_79B9_7F4A_7C15
         var mixed = state
@@ -15,7 +15,7 @@ public struct SplitMix64: RandomNumberGenerator, Hashable, Sendable {
         return mixed ^ (mixed >> 31)
     }
 
-    /// A random duration from `range`, without its upper bound unless both bounds are equal.
+    /// Returns a random duration from `range`. The upper bound is excluded unless it equals the lower bound.
     mutating func duration(in range: ClosedRange<Duration>) -> Duration {
         let lower = range.lowerBound.wholeNanoseconds
         let upper = range.upperBound.wholeNanoseconds

@@ -2,7 +2,7 @@ import FlotillaWire
 
 /// How a leadership transfer ended.
 public enum TransferOutcome: Equatable, Sendable {
-    /// Another server leads. Usually, but not always, the requested one.
+    /// Another member has become leader. The new leader is usually, but not always, the requested target.
     case completed(by: ServerUID)
     /// The target was asked to campaign, and no other leader was known within an election timeout.
     case timedOut
@@ -16,11 +16,11 @@ public enum TransferOutcome: Equatable, Sendable {
 public enum TransferRefusal: Equatable, Sendable {
     /// The target already leads.
     case alreadyLeader
-    /// The target is no member.
+    /// The target is not a member of the cluster.
     case unknownMember
     /// The target is a learner.
     case nonVoter
-    /// This server does not lead.
+    /// This member is not the leader.
     case notLeader
     /// Another transfer is under way.
     case transferInProgress
