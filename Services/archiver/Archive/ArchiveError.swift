@@ -1,30 +1,30 @@
 import Foundation
 
-/// Why the archive refuses something.
+/// An error from reading, writing or restoring an archive.
 package struct ArchiveError: Error, Equatable, CustomStringConvertible {
-    /// The class of an error.
+    /// The category of an archive error.
     package enum Code: Sendable {
-        /// There is no such thing in the archive.
+        /// The requested archive, snapshot or log entries do not exist.
         case notFound
-        /// Something in the database is not as it was written.
+        /// Data is corrupted: it fails a checksum or a consistency check.
         case damaged
-        /// The file is not an archive, or a newer program has made it.
+        /// The file is not an archive, or was written by a newer release.
         case notAnArchive
         /// The request is invalid or ambiguous.
         case invalid
         /// A node of the cluster has sent inconsistent data.
         case badSource
-        /// The restored state, or the cluster's log, differs from what was archived.
+        /// The restored state, or the cluster's Raft log, does not match the archived data.
         case different
-        /// The archive's disk has no room.
+        /// The disk that holds the archive is full.
         case full
         /// A file can't be read or written.
         case file
     }
 
-    /// The class.
+    /// The category of the error.
     package let code: Code
-    /// What is wrong, and where.
+    /// A message that says what failed and which file, snapshot or entry is affected.
     package let description: String
 
     /// Creates an error.
@@ -33,7 +33,7 @@ package struct ArchiveError: Error, Equatable, CustomStringConvertible {
         self.description = description
     }
 
-    /// The error of a system call.
+    /// Creates an error from the `errno` of a failed system call. `what` describes the operation that failed.
     init(errno number: Int32, _ what: String) {
         self.init(number == ENOSPC || number == EDQUOT ? .full : .file, "\(what): \(String(cString: strerror(number)))")
     }

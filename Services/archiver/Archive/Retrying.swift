@@ -1,17 +1,18 @@
 import FlotillaClient
 import FlotillaWire
 
-/// Retries an operation after temporary errors: a node has no room, is busy or can't be reached.
+/// Retries an operation after temporary errors, such as a node that is busy, unreachable, or out of memory or disk
+/// space.
 struct Retrying {
-    /// How long to keep trying. A node may need this long to load a large snapshot, or to be brought back.
+    /// How long to keep retrying. A node may need this long to load a large snapshot, or to be repaired and restarted.
     var patience = Duration.seconds(1_800)
-    /// The time before the first report of what it waits for, and between reports.
+    /// The time before the first "waiting for …" message, and between such messages.
     var silence = Duration.seconds(10)
     let report: (String) -> Void
 
     /// Runs `body` until it succeeds, fails with a permanent error, or `patience` runs out.
     ///
-    /// - Parameter what: what is waited for. Reports show it before the error.
+    /// - Parameter what: a description of the awaited event, for the message "waiting for …".
     func run<Value>(_ what: @autoclosure () -> String, _ body: () async throws -> Value) async throws -> Value {
         let began = ContinuousClock.now
         var told = began
@@ -24,7 +25,7 @@ struct Retrying {
                     report("waiting for \(what()): \(error)")
                     told = .now
                 }
-                // A back-off: there is no event to wait for.
+                // Back off exponentially, because no event signals that the node is available again.
                 try await Task.sleep(for: pause)
                 pause = min(pause * 2, .seconds(1))
             }

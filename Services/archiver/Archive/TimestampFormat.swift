@@ -2,9 +2,10 @@ import Foundation
 
 /// Converts between timestamps as text and nanoseconds since 1970.
 enum TimestampFormat {
-    /// Reads a date and a time with a zone, as in `2026-11-22T10:15:30.5+01:00`.
+    /// Parses a date and time with a time zone, such as `2026-11-22T10:15:30.5+01:00`, into nanoseconds since 1970.
     ///
-    /// Foundation's parser would take February 30 for a day in March, and ignore text after the zone.
+    /// Foundation's parser is too lenient: it accepts February 30 as a day in March, and ignores text after the time
+    /// zone.
     ///
     /// - Returns: `nil` for any other text, and for a time before 1970 or too late for an entry's timestamp.
     static func parse(_ text: String) -> UInt64? {

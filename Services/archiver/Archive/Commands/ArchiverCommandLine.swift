@@ -5,14 +5,15 @@ import FlotillaWire
 import GRDB
 import Logging
 
-/// The command line `flotilla-archiver`.
+/// The entry point of the `flotilla-archiver` command-line tool.
 ///
-/// Results go to the context's output, everything else to its errors. Exit codes: 0 done; 1 refused, not found, or something
-/// is damaged; 2 bad usage; 3 the outcome is unknown; 4 no leader or no connection; 5 the output could not be written.
+/// Results are written to the context's output, and all other messages to its error output. Exit codes: 0 success; 1
+/// rejected, not found, or corrupted data; 2 invalid usage; 3 the outcome is unknown; 4 no leader or no connection; 5
+/// the output could not be written.
 package enum ArchiverCommandLine {
-    /// Runs one command.
+    /// Parses the arguments and runs the selected subcommand.
     ///
-    /// - Parameter arguments: those after the program's name.
+    /// - Parameter arguments: the command-line arguments, without the executable's name.
     /// - Returns: the exit code.
     package static func run(_ arguments: [String], in context: ControlContext = .process) async -> Int32 {
         await CommandRunner.run(ArchiverCommand.self, arguments, in: context) { error in
@@ -22,7 +23,8 @@ package enum ArchiverCommandLine {
         }
     }
 
-    /// Runs the command of this process. Only `run` is a service; the other commands end when their terminal closes.
+    /// Runs the tool as the current process and returns its exit code. The `run` subcommand is a service and ignores
+    /// SIGHUP. The other subcommands exit when their terminal closes.
     package static func main(_ arguments: [String]) async -> Int32 {
         guard arguments.first == RunCommand.configuration.commandName else { return await run(arguments) }
         ServiceProgram.ignoreHangups()
@@ -94,11 +96,11 @@ struct ArchiveOptions: ParsableArguments {
         guard let path = try settings.path("database", option) else {
             throw ServiceSettingError("database", "no archive file was given")
         }
-        // SQLite would take these for a URI, and for a database in memory.
+        // SQLite would interpret `file:…` as a URI and `:memory:` as an in-memory database, so prefix them with `./`.
         return path.hasPrefix("file:") || path == ":memory:" ? "./" + path : path
     }
 
-    /// Opens the archive, does something with it, and closes it.
+    /// Opens the archive, passes it to `body`, and closes the archive afterwards.
     func withDatabase<Value>(
         _ context: ControlContext, for purpose: ArchiveDatabase.Purpose = .reading,
         _ body: (ArchiveDatabase) async throws -> Value

@@ -10,7 +10,7 @@ struct ListCommand: ControlCommand {
     @Option(help: "List only the clusters with this name.") var cluster: String?
     @OptionGroup var archive: ArchiveOptions
 
-    /// A line of the list.
+    /// One row of the `list` output, which describes one snapshot.
     private struct View: Encodable {
         var id: Int64
         var cluster: String
@@ -26,10 +26,10 @@ struct ListCommand: ControlCommand {
         var storedBytes: Int64
         var archivedAt: String
         var seconds: Double
-        /// The last entry that a restore from this snapshot can reach, and its time.
+        /// The index and timestamp of the last log entry that a restore from this snapshot can reach.
         var reachesIndex: Int64
         var reachesTime: String
-        /// The latest time to which such a restore can go.
+        /// The latest point in time to which the cluster can be restored from this snapshot.
         var coversUntil: String
         /// When the cluster was deleted, if it was.
         var deletedAt: String?
@@ -75,7 +75,8 @@ struct ListCommand: ControlCommand {
 
     private func view(of snapshot: ArchivedSnapshot, _ reach: LastReachableEntry, _ coverage: Coverage?) throws -> View
     {
-        // Further entries may have the same time as the last one.
+        // The archive is complete only until just before the last entry's timestamp, because entries that are not
+        // archived yet may have the same timestamp. A coverage record can extend that time.
         let covered = max(reach.time &- 1, reach.coveredTime(by: coverage) ?? .min)
         return View(
             id: snapshot.number, cluster: snapshot.cluster, clusterID: snapshot.clusterID, machine: snapshot.machine,

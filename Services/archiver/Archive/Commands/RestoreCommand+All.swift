@@ -5,7 +5,7 @@ import FlotillaText
 import FlotillaWire
 import Synchronization
 
-/// `restore --all`.
+/// The implementation of `restore --all`, which restores every cluster in the backup.
 extension RestoreCommand {
     func validateAll() throws {
         guard snapshot == nil, from == nil, id == nil, discarded == nil, cluster == nil else {

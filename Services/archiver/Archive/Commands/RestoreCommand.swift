@@ -69,7 +69,7 @@ struct RestoreCommand: ControlCommand {
         var members: [String]
         var snapshot: Int64?
         var index: UInt64
-        /// The leader's clock in that entry.
+        /// The timestamp that the leader wrote into the last restored entry.
         var time: String
     }
 

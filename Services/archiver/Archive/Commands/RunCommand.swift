@@ -119,7 +119,8 @@ struct RunCommand: ControlCommand {
         if let level = try settings.number("level", level, in: 1...9) { configuration.level = level }
         configuration.archivesLogs = try !settings.flag("snapshots-only", snapshotsOnly)
         configuration.copyCommand = settings.text("copy-command", copyCommand)
-        // An empty shell command succeeds, so every copy would count as done.
+        // Reject an empty command: the shell would exit with status 0, so every backup copy would be recorded as
+        // uploaded.
         if configuration.copyCommand?.allSatisfy(\.isWhitespace) == true {
             throw ServiceSettingError("copy-command", "the command is empty")
         }

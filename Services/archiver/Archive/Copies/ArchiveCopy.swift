@@ -1,19 +1,21 @@
 import Foundation
 import GRDB
 
-/// A part of an archive that the copy command takes away, as an archive of its own.
+/// The contents of one off-site copy: a part of the archive that is written to a separate archive file, which the
+/// operator's copy command then uploads.
 struct ArchiveCopy: Sendable {
     enum Kind: Equatable {
-        /// The snapshot alone.
+        /// The copy contains only the cluster's newest snapshot.
         case snapshot
-        /// Stretches of the log that no earlier copy has.
+        /// The copy contains only the log chunks that have not been copied yet.
         case log
-        /// The snapshot, the log after it, and the time of the cluster's deletion.
+        /// The copy contains the newest snapshot, the log after the snapshot, and the time at which the cluster was
+        /// deleted.
         case deletion(at: Int64)
     }
 
     let kind: Kind
-    /// The cluster's newest snapshot. A copy of the log does not contain it.
+    /// The cluster's newest snapshot. A copy of kind `.log` does not contain this snapshot.
     let snapshot: ArchivedSnapshot
     let logs: [ArchivedLog]
     /// Whether another cluster in the archive has the same name.
@@ -21,11 +23,12 @@ struct ArchiveCopy: Sendable {
 
     var lastIndex: Int64 { logs.last?.lastIndex ?? snapshot.logIndex }
 
-    /// Follows the cluster's name and identity. So a command that keeps one file for each cluster never replaces a
-    /// snapshot by a log.
+    /// The text appended to the cluster's name and ID in the copy command's environment. Log copies have their own
+    /// suffix, so that a command that keeps one file per cluster never overwrites a snapshot with a log.
     var suffix: String { kind == .log ? "@log" : "" }
 
-    /// `CLUSTER/TIME-INDEX.sqlite`, by its last entry. The names of a cluster's copies sort by time.
+    /// The suggested file name for the upload, `CLUSTER/TIME-INDEX.sqlite`, with the timestamp and index of the copy's
+    /// last entry. The names of a cluster's copies therefore sort chronologically.
     var name: String {
         let date = Date(timeIntervalSince1970: Double(logs.last?.lastTime ?? snapshot.time) / 1e9)
         let moment = date.formatted(
@@ -36,11 +39,12 @@ struct ArchiveCopy: Sendable {
         return "\(snapshot.cluster)\(suffix)/\(parts.joined(separator: "-")).sqlite"
     }
 
-    /// Writes the copy. When this returns, it is a single file and is verified.
+    /// Writes the copy as a single self-contained SQLite file, and verifies its contents.
     ///
     /// - Parameters:
-    ///   - path: a file that does not exist.
-    ///   - source: an archive that was opened for reading, so that nothing is pruned from it meanwhile.
+    ///   - path: the file to create, which must not exist yet.
+    ///   - source: the archive to copy from. It must be open for `.reading`, so that concurrent pruning cannot remove
+    ///     the data.
     func write(to path: String, from source: ArchiveDatabase) async throws {
         let copy = try await source.reading { _ in try ArchiveDatabase(path: path, for: .archiving) }
         do {
@@ -48,13 +52,14 @@ struct ArchiveCopy: Sendable {
             if kind != .log { try await ArchiveReader(database: copy, snapshot: snapshot).read() }
             try await copy.reading { copy in for log in logs { _ = try copy.entries(of: log) } }
         } catch {
-            // The copy is discarded, and the first error says why.
+            // Ignore a failure to close: the copy is discarded anyway, and the original error is more informative.
             try? await copy.writing { try $0.close() }
             throw error
         }
         try await copy.writing { copy in
             try copy.close()
-            // With a write-ahead log, SQLite must make files beside the database to read it. Backups are often read-only.
+            // Turn off WAL mode. To read a database in WAL mode, SQLite must create files next to it, but backups are
+            // often stored in read-only directories.
             let file = try DatabaseQueue(path: path)
             let mode = try file.inDatabase { try String.fetchOne($0, sql: "PRAGMA journal_mode = DELETE") }
             try file.close()

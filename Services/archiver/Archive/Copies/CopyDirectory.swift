@@ -1,11 +1,12 @@
 import Foundation
 
-/// The directory beside an archive in which copies are made. Only one archiver of a database holds it at a time.
+/// The staging directory next to an archive, in which off-site copies are written before they are uploaded. The
+/// directory is locked, so that only one archiver uses it at a time.
 final class CopyDirectory: Sendable {
     private let path: String
     private let descriptor: Int32
 
-    /// Locks the directory until the object is released.
+    /// Creates the directory if necessary, and locks it until this object is deinitialized.
     ///
     /// - Returns: `nil` if another archiver holds the lock.
     init?(beside database: String) throws {
@@ -16,24 +17,26 @@ final class CopyDirectory: Sendable {
         guard descriptor >= 0 else {
             throw ArchiveError(.notFound, "can't open the directory \(path): \(String(cString: strerror(errno)))")
         }
-        // A file system without such locks refuses them with another error. Copies are made there all the same.
+        // A file system that does not support `flock` returns a different error. In that case, continue without the
+        // lock.
         if flock(descriptor, LOCK_EX | LOCK_NB) != 0, errno == EWOULDBLOCK { return nil }
     }
 
     deinit {
-        // Unlock explicitly: a child process that is just starting may hold the descriptor a little longer.
+        // Unlock explicitly instead of relying on `close`, because a child process that is being spawned may briefly
+        // hold a duplicate of the descriptor.
         flock(descriptor, LOCK_UN)
         close(descriptor)
     }
 
-    /// Returns the path for a new copy, after removing any earlier one, such as that of a killed archiver.
+    /// Returns the path for a new copy. First deletes any earlier copy, which a killed archiver may have left.
     func makePlace() throws -> String {
         try clear()
         try FileManager.default.createDirectory(atPath: inner, withIntermediateDirectories: false)
         return inner + "/copy.sqlite"
     }
 
-    /// Removes the copy.
+    /// Deletes the staged copy, if there is one.
     func clear() throws {
         if FileManager.default.fileExists(atPath: inner) { try FileManager.default.removeItem(atPath: inner) }
     }

@@ -1,26 +1,33 @@
 import Foundation
 import NIOCore
 
-/// The copies in a folder and all folders below it, read as one archive. Their contents count, not their names.
+/// Presents the off-site copies in a directory tree as a single archive. Copies are identified by their contents, not
+/// by their file names.
 ///
-/// Only the descriptions of snapshots and stretches are in memory. A file is opened for each piece that is read.
+/// Only the metadata of snapshots and log chunks is kept in memory. Each read of a chunk opens the file that contains
+/// the chunk.
 struct CopyFolder: Backups {
     private struct Cluster {
         var snapshots: [ArchivedSnapshot] = []
         var logs: [ArchivedLog] = []
-        /// The time of its deletion, and its newest snapshot then.
+        /// The time at which the cluster was deleted, and the cluster's newest snapshot at that time.
         var deletion: (time: Int64, last: ArchivedSnapshot)?
     }
 
-    /// By identity. Snapshots and stretches are numbered anew, since those of several archives may share numbers.
+    /// The backups of each cluster, by cluster ID. Snapshots and log chunks are renumbered, because row IDs from
+    /// different archives may collide.
     private var clusters: [String: Cluster] = [:]
     private var identities: [String: Set<String>] = [:]
-    /// The file and the row of each number.
+    /// The file and the original row ID of each renumbered snapshot or log chunk. The item with number `n` is at index
+    /// `n - 1`.
     private var places: [(path: String, row: Int64?)] = []
-    /// The files that are no archives, and are not named like one.
+    /// The files that were ignored because they are not archives and their names do not end in `.sqlite`.
     private(set) var foreignFiles: [String] = []
 
-    /// - Throws: `ArchiveError` if a copy or a folder can't be read. A restore without it could give an old state.
+    /// Reads the metadata of all copies in `folder` and its subdirectories.
+    ///
+    /// - Throws: `ArchiveError` if a copy or a directory can't be read, because skipping it could silently restore an
+    ///   outdated state.
     init(at folder: String, progress: (_ files: Int) -> Void = { _ in }) throws {
         let files = try Self.files(in: folder)
         var unreadable: [String] = []
@@ -45,7 +52,7 @@ struct CopyFolder: Backups {
         }
     }
 
-    /// Links are followed, and each folder is read once.
+    /// Returns the sorted paths of all files under `top`. Follows symbolic links, but visits each directory only once.
     private static func files(in top: String) throws -> [String] {
         var (files, folders, seen): ([String], [String], Set<String>) = ([], [top], [])
         while let folder = folders.popLast() {
@@ -56,7 +63,7 @@ struct CopyFolder: Backups {
             }
             for path in names.map({ URL(filePath: folder).appending(path: $0).path }) {
                 let target = URL(filePath: path).resolvingSymlinksInPath().path
-                // What can't be examined counts as a file, and opening it tells why.
+                // Treat a path whose type can't be read as a file, so that the attempt to open it reports the cause.
                 let type = try? FileManager.default.attributesOfItem(atPath: target)[.type] as? FileAttributeType
                 if type == .typeDirectory { folders.append(path) }
                 if [nil, .typeRegular, .typeSymbolicLink].contains(type) { files.append(path) }
@@ -67,7 +74,7 @@ struct CopyFolder: Backups {
 
     private static func read<Value>(_ path: String, _ body: (ArchiveDatabase) throws -> Value) throws -> Value {
         let copy = try ArchiveDatabase(path: path, for: .reading)
-        // Nothing was written, so a failure to close loses nothing.
+        // The copy is open only for reading, so a failure to close it can be ignored.
         defer { try? copy.close() }
         return try body(copy)
     }
@@ -92,7 +99,8 @@ struct CopyFolder: Backups {
         }
     }
 
-    /// Reads from the file that has a number, and names it in errors.
+    /// Opens the copy that contains the snapshot or log chunk with the given number, and passes the copy and the
+    /// original row ID to `body`. Adds the file's path to any error.
     private func read<Value>(number: Int64, _ body: (ArchiveDatabase, _ row: Int64?) throws -> Value) throws -> Value {
         let place = places[Int(number) - 1]
         do { return try Self.read(place.path) { try body($0, place.row) } } catch {
@@ -120,7 +128,8 @@ struct CopyFolder: Backups {
         }
     }
 
-    /// Leaves out stretches that repeat earlier ones, as those do that were copied again after a start.
+    /// Returns the cluster's log chunks after `snapshot`, in log order. Omits chunks that add no new entries, such as
+    /// those that were copied again after the archiver restarted.
     func logs(of cluster: String, after snapshot: ArchivedSnapshot?) -> [ArchivedLog] {
         var logs: [ArchivedLog] = []
         for log in clusters[cluster]?.logs ?? [] where snapshot.map(log.follows) ?? true {
@@ -139,7 +148,8 @@ struct CopyFolder: Backups {
         }
     }
 
-    /// A later snapshot shows that a member has gone on alone.
+    /// Returns the time at which the cluster was deleted, or `nil` if no deletion is recorded. Also returns `nil` if a
+    /// snapshot is newer than the recorded deletion, which shows that a surviving member has continued the cluster.
     func recordedDeletion(of cluster: String) -> Int64? {
         guard let known = clusters[cluster], let deletion = known.deletion else { return nil }
         return known.snapshots.contains { $0.isLater(than: deletion.last) } ? nil : deletion.time

@@ -3,10 +3,11 @@ import GRDB
 
 /// An advisory lock on a directory, across processes. It leaves no file, and is released when its process ends.
 enum DirectoryLock {
-    /// Waits for the lock, and runs `body` while holding it.
+    /// Waits for the lock, and runs `body` while holding the lock.
     ///
-    /// - Parameter patience: how long to wait; `nil` for no limit.
-    /// - Throws: what `body` throws, `ArchiveError` if the directory can't be opened, and `SQLITE_BUSY` on a timeout.
+    /// - Parameter patience: how long to wait for the lock; `nil` for no limit.
+    /// - Throws: any error from `body`, `ArchiveError` if the directory can't be opened, and `SQLITE_BUSY` on a
+    ///   timeout.
     static func hold<Value>(
         _ directory: String, patience: Duration? = nil, _ body: () throws -> Value
     ) throws -> Value {
@@ -15,7 +16,8 @@ enum DirectoryLock {
             throw ArchiveError(.notFound, "can't open the directory \(directory): \(String(cString: strerror(errno)))")
         }
         defer { close(descriptor) }
-        // Without support for locks, `body` runs unlocked. As the docs say, such a file system is unfit for SQLite too.
+        // If the file system does not support `flock`, run `body` without the lock. Such a file system is unsuitable
+        // for SQLite anyway.
         let end = patience.map { ContinuousClock.now + $0 }
         while flock(descriptor, end == nil ? LOCK_EX : LOCK_EX | LOCK_NB) != 0 {
             if errno == EINTR { continue }

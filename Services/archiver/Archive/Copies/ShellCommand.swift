@@ -1,20 +1,23 @@
 import FlotillaCommandLine
 import Foundation
 
-/// A command of the operator's, run by the shell.
+/// A command line that the operator has configured, and that is run with `/bin/sh`.
 struct ShellCommand {
     let text: String
-    /// How long a command has to end when the archiver stops. The systemd unit gives the archiver 30 seconds.
+    /// How long the command may take to exit after SIGTERM when the archiver shuts down. This must be less than the 30
+    /// seconds that the systemd unit allows the archiver.
     var grace: Duration = .seconds(20)
 
-    /// A shell that redirects input and output, and is then replaced by the one that runs the text.
+    /// The arguments of the child process. An outer shell redirects standard input and output, and then uses `exec` to
+    /// start the shell that runs `text`.
     var arguments: [String] { ["/bin/sh", "-c", #"exec /bin/sh -c "$1" </dev/null >&2"#, "sh", text] }
 
-    /// Runs the command, and waits until it and all processes that it started have ended. It gets no input, and its
-    /// output goes to standard error. Cancelling the task ends the command too.
+    /// Runs the command, and waits until the command and all processes that it started have exited. The command's
+    /// standard input is `/dev/null`, and its output is redirected to standard error. Cancelling the task terminates
+    /// the command.
     ///
-    /// - Parameter variables: added to the environment of this process.
-    /// - Returns: its exit status, or the number of the signal that ended it plus 128.
+    /// - Parameter variables: environment variables to set in addition to those of this process.
+    /// - Returns: the command's exit status, or 128 plus the number of the signal that terminated the command.
     func run(with variables: [String: String]) async throws(ControlFailure) -> Int32 {
         let environment = ProcessInfo.processInfo.environment.merging(variables) { _, new in new }
         return try await ChildProcess(arguments, environment: environment, grace: grace).ended().status

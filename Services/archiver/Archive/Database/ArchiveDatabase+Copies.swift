@@ -2,22 +2,23 @@ import Foundation
 import GRDB
 
 extension ArchiveDatabase {
-    /// How far the copy command has got with a cluster. Times are in milliseconds since 1970.
+    /// Records which of a cluster's backups the copy command has uploaded. Times are in milliseconds since 1970.
     struct CopyState: Decodable, Sendable, FetchableRecord {
         var clusterID: String
         /// The number of the snapshot that was archived last.
         var newest: Int64
         /// The number of the snapshot that was copied last.
         var copied: Int64?
-        /// When the first snapshot after the copied one was archived.
+        /// When the oldest snapshot that is newer than `copied` was archived; `nil` if there is no such snapshot.
         var uncopiedAt: Int64?
-        /// When the first entries were archived that no copy has; `nil` if the newest snapshot is small.
+        /// When the oldest log chunk that has not been copied was archived. `nil` if there is no such chunk, or if the
+        /// newest snapshot is so small that the cluster gets no log copies.
         var uncopiedLogAt: Int64?
-        /// `nil` unless the cluster is deleted.
+        /// Whether the cluster's deletion has been copied; `nil` if the cluster has not been deleted.
         var isDeletionCopied: Bool?
     }
 
-    /// The state of each cluster's copies.
+    /// Returns the progress of the off-site copies of every cluster that has a snapshot.
     func copyStates() throws -> [CopyState] {
         try reader.read { db in
             try CopyState.fetchAll(
@@ -44,10 +45,11 @@ extension ArchiveDatabase {
         }
     }
 
-    /// Chooses what the next copy of a cluster has.
+    /// Selects the snapshot and log chunks for the next off-site copy of the cluster with the given ID.
     ///
-    /// - Parameter isOfLog: whether the newest snapshot has been copied, so that the log after it is wanted.
-    /// - Throws: `ArchiveError` with `notFound`.
+    /// - Parameter isOfLog: whether to copy the log after the newest snapshot, because that snapshot has already been
+    ///   copied.
+    /// - Throws: `ArchiveError` with `notFound` if the cluster has no snapshot.
     func nextCopy(of cluster: String, isOfLog: Bool) throws -> ArchiveCopy {
         let (snapshot, hasNamesake, copiedIndex) = try reader.read { db in
             let sql = "SELECT * FROM snapshot WHERE id = (SELECT max(id) FROM snapshot WHERE clusterID = ?)"
@@ -65,17 +67,19 @@ extension ArchiveDatabase {
             let logs = try logs(of: cluster, after: snapshot)
             return ArchiveCopy(kind: .deletion(at: time), snapshot: snapshot, logs: logs, hasNamesake: hasNamesake)
         }
-        // A snapshot that has just been archived may have made the log needless.
+        // A snapshot that was archived a moment ago may already include all new entries. In that case, copy the
+        // snapshot instead of the log.
         let logs = isOfLog ? try logs(of: cluster, after: snapshot).filter { $0.lastIndex > copiedIndex } : []
         return ArchiveCopy(
             kind: logs.isEmpty ? .snapshot : .log, snapshot: snapshot, logs: logs, hasNamesake: hasNamesake)
     }
 
-    /// Records that the copy command has taken a copy.
+    /// Records that the copy command has uploaded `copy` successfully.
     func note(_ copy: ArchiveCopy) throws {
         let cluster = copy.snapshot.clusterID
         try writeAlone(adding: 0) { db in
-            // After a snapshot the log begins anew, since the command may take copies to a new place.
+            // A snapshot copy resets the log position to the snapshot's index, even if later entries were copied
+            // before, because the copy command may now upload to a different destination.
             try db.execute(
                 sql: "INSERT OR REPLACE INTO copiedLog (clusterID, logIndex) VALUES (?, ?)",
                 arguments: [cluster, copy.lastIndex])
@@ -88,7 +92,7 @@ extension ArchiveDatabase {
         }
     }
 
-    /// Adds stretches of another archive as they are, in one transaction.
+    /// Copies log chunks unchanged from the archive `source` into this archive, in one transaction.
     func add(_ logs: [ArchivedLog], from source: ArchiveDatabase) throws {
         guard !logs.isEmpty else { return }
         let columns = """

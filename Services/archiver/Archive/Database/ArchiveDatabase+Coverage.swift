@@ -2,14 +2,14 @@ import FlotillaWire
 import Foundation
 import GRDB
 
-/// Where a cluster's archived snapshots and log end.
+/// The last entries of a cluster's archived snapshots and archived log.
 struct ArchivedEnd: Sendable {
-    /// The last entry of the newest snapshot, and its time.
+    /// The last entry that the newest snapshot includes, and that entry's timestamp.
     var snapshot: AppliedEntry?
     var snapshotTime: Date?
-    /// The last entry of the log.
+    /// The last entry of the archived log.
     var log: AppliedEntry?
-    /// The time of the cluster's `Coverage`.
+    /// The last time at which the archive was known to contain all committed entries of the cluster (see `Coverage`).
     var coveredTime: Date?
 
     /// Whether the cluster has replaced an entry of the archived log with one of a later term.
@@ -27,18 +27,19 @@ struct ArchivedEnd: Sendable {
     }
 }
 
-/// The last time at which the archive was known to have all entries of a cluster. The log alone can't distinguish an
-/// idle cluster from an archiver that has stopped.
+/// The last time at which the archive was known to contain all committed entries of a cluster. This is recorded
+/// separately, because the log alone can't distinguish an idle cluster from an archiver that has stopped.
 struct Coverage: Decodable, Equatable, FetchableRecord {
-    /// The cluster had no entry after this one.
+    /// The index and term of the cluster's last log entry at `time`.
     var logIndex: Int64
     var term: Int64
-    /// By the archiver's clock, in nanoseconds since 1970.
+    /// When the archive was known to be complete, by the archiver's clock, in nanoseconds since 1970.
     var time: Int64
 }
 
 extension ArchiveDatabase {
-    /// Where the snapshots and the log of a cluster end.
+    /// Returns the last entries of the cluster's archived snapshots and log, and the time until which the backup is
+    /// known to be complete.
     func end(of cluster: ClusterID) throws -> ArchivedEnd {
         try reader.read { db in
             func last(_ sql: String) throws -> (entry: AppliedEntry, time: Date)? {
@@ -65,7 +66,8 @@ extension ArchiveDatabase {
         }
     }
 
-    /// Records each cluster's coverage, from a mark whose entry is in the archive.
+    /// Records, for each cluster, that its backup was complete at the time of the given mark. The archive must already
+    /// contain each mark's entry.
     func cover(_ marks: [(ClusterID, LogMark)]) throws {
         guard !marks.isEmpty else { return }
         try writeAlone(adding: marks.count * 128) { db in
@@ -84,7 +86,9 @@ extension ArchiveDatabase {
         }
     }
 
-    /// - Returns: `nil` if none is recorded, as in archives of releases before 0.3.
+    /// Returns the last time at which the backup of the cluster with the given ID was known to be complete.
+    ///
+    /// - Returns: `nil` if no such time is recorded, as in archives written by releases before 0.3.
     func coverage(of cluster: String) throws -> Coverage? {
         try reader.read { db in
             guard try db.tableExists("coverage") else { return nil }

@@ -1,9 +1,12 @@
 import FlotillaWire
 import GRDB
 
-/// Which clusters exist. An archiver that starts expects those of its last survey, even if their nodes are down.
+/// Records which clusters exist and which have been deleted. After a restart, the archiver expects to find the clusters
+/// that it saw last, even if their nodes are down.
 extension ArchiveDatabase {
-    /// - Throws: `NameError` or `ArchiveError` for a row that can't be read.
+    /// Returns the clusters that existed when the archiver last polled the nodes.
+    ///
+    /// - Throws: `NameError` or `ArchiveError` if a row can't be read.
     func expectedClusters() throws -> [ClusterPage.Cluster] {
         try reader.read { db in
             try Row.fetchAll(db, sql: "SELECT clusterID, cluster, nodes FROM expected").map { row in
@@ -20,7 +23,8 @@ extension ArchiveDatabase {
         }
     }
 
-    /// Records clusters that are new or have other nodes, and those that are gone.
+    /// Updates the list of expected clusters: stores the clusters in `changed`, which are new or have moved to other
+    /// nodes, and removes the clusters in `gone`.
     func expect(_ changed: [ClusterView], without gone: [ClusterID]) throws {
         guard !changed.isEmpty || !gone.isEmpty else { return }
         try writeAlone(adding: changed.count * 256) { db in
@@ -29,7 +33,8 @@ extension ArchiveDatabase {
                 try db.execute(
                     sql: "INSERT OR REPLACE INTO expected (clusterID, cluster, nodes) VALUES (?, ?, ?)",
                     arguments: [view.id.description, view.name.description, nodes])
-                // A member may have gone on alone before it heard of the deletion.
+                // The cluster exists, so clear any recorded deletion. A member may have continued the cluster alone
+                // before it learned of the deletion.
                 try db.execute(sql: "DELETE FROM deleted WHERE clusterID = ?", arguments: [view.id.description])
             }
             for id in gone {
@@ -46,9 +51,9 @@ extension ArchiveDatabase {
         }
     }
 
-    /// Records that clusters were deleted. Those that the archive has nothing of need no record.
+    /// Records the deletion of the clusters with the given IDs. Skips clusters that have no snapshot in the archive.
     ///
-    /// - Parameter time: when that was found out, in nanoseconds since 1970.
+    /// - Parameter time: when the deletion was detected, in nanoseconds since 1970.
     func noteDeletion(of clusters: [String], at time: Int64) throws {
         guard !clusters.isEmpty else { return }
         try writeAlone(adding: clusters.count * 128) { db in

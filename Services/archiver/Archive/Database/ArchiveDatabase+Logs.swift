@@ -3,15 +3,16 @@ import Foundation
 import GRDB
 import NIOCore
 
-/// A stretch (a run of consecutive entries) of a cluster's log in the archive, without its contents.
+/// The metadata of a log chunk: a range of consecutive entries of a cluster's Raft log, stored as one row of the
+/// archive.
 package struct ArchivedLog: Codable, Equatable, Sendable, FetchableRecord {
-    /// Its number in the archive.
+    /// The chunk's row ID in the archive.
     package var id: Int64
     /// The cluster's name.
     package var cluster: String
-    /// The cluster's identity.
+    /// The cluster ID.
     package var clusterID: String
-    /// The first and the last entry.
+    /// The indexes of the first and the last entry.
     package var firstIndex: Int64
     package var lastIndex: Int64
     /// The terms of the first and the last entry.
@@ -22,16 +23,17 @@ package struct ArchivedLog: Codable, Equatable, Sendable, FetchableRecord {
     package var lastTime: Int64
     /// The size of the entries, uncompressed.
     package var rawBytes: Int64
-    /// When it was archived, in milliseconds since 1970.
+    /// When the chunk was archived, in milliseconds since 1970.
     package var archivedAt: Int64
 
     var label: String { "entries \(firstIndex) to \(lastIndex) of \(cluster)" }
 
-    /// Whether it has entries after a snapshot. If it ends in an earlier term, the cluster has lost them.
+    /// Returns whether this chunk contains entries that follow `snapshot`. A chunk that ends in an earlier term than
+    /// the snapshot does not qualify, because the cluster has since lost those entries.
     func follows(_ snapshot: ArchivedSnapshot) -> Bool { lastIndex > snapshot.logIndex && lastTerm >= snapshot.term }
 }
 
-/// A stretch of a log that is about to be archived.
+/// A compressed range of log entries that is about to be added to the archive.
 struct NewLog: Sendable {
     var cluster: ClusterID
     var name: ClusterName
@@ -43,10 +45,10 @@ extension ArchiveDatabase {
     private static let columns =
         "id, cluster, clusterID, firstIndex, lastIndex, firstTerm, lastTerm, firstTime, lastTime, rawBytes, archivedAt"
 
-    /// Returns the stretches of the cluster with this identity, in log order.
+    /// Returns the log chunks of the cluster with the given ID, in log order.
     ///
-    /// - Parameter snapshot: if given, only stretches that end after it are returned. Those that end in an earlier term
-    ///   are left out: the cluster has lost their entries.
+    /// - Parameter snapshot: if given, only chunks that end after this snapshot are returned. Chunks that end in an
+    ///   earlier term than the snapshot are omitted, because the cluster has since lost their entries.
     func logs(of cluster: String, after snapshot: ArchivedSnapshot? = nil) throws -> [ArchivedLog] {
         try reader.read { db in
             try ArchivedLog.fetchAll(
@@ -58,7 +60,7 @@ extension ArchiveDatabase {
         }
     }
 
-    /// The identities of all clusters that have a log.
+    /// Returns the IDs of all clusters that have log entries in the archive.
     func identitiesWithLogs() throws -> [String] {
         try reader.read { db in
             try String.fetchAll(db, sql: "SELECT DISTINCT clusterID FROM logChunk ORDER BY clusterID")
@@ -71,7 +73,7 @@ extension ArchiveDatabase {
     }
 
     private static func lastEntry(_ db: Database, of cluster: ClusterID) throws -> LogIndex {
-        // Stretches don't overlap, so the one that begins last ends last.
+        // Log chunks don't overlap, so the chunk with the highest first index also has the highest last index.
         let statement = try db.cachedStatement(
             sql: "SELECT lastIndex FROM logChunk WHERE clusterID = ? ORDER BY firstIndex DESC LIMIT 1")
         return LogIndex(UInt64(clamping: try Int64.fetchOne(statement, arguments: [cluster.description]) ?? 0))
@@ -96,7 +98,8 @@ extension ArchiveDatabase {
         }
     }
 
-    /// Returns the index and timestamp of the first entry after `last` that begins a stretch or ends a snapshot.
+    /// Returns the index and timestamp of the next archived position after `last`, which is either the first entry of a
+    /// log chunk or the last entry of a snapshot. Returns `nil` if nothing later is archived.
     func next(after last: LastReachableEntry, of cluster: String) throws -> (index: Int64, time: Int64)? {
         try reader.read { db in
             let row = try Row.fetchOne(
@@ -114,7 +117,7 @@ extension ArchiveDatabase {
         }
     }
 
-    /// The last stretch of a cluster's log.
+    /// Returns the last chunk of a cluster's archived log.
     func lastLog(of cluster: String) throws -> ArchivedLog? {
         try reader.read { db in
             try ArchivedLog.fetchOne(
@@ -123,11 +126,12 @@ extension ArchiveDatabase {
         }
     }
 
-    /// Appends stretches to the archived logs, in one transaction.
+    /// Appends chunks to the archived logs, in one transaction.
     ///
-    /// - Returns: whether each was added. A stretch is skipped if another archiver has stored any of its entries.
+    /// - Returns: for each chunk, whether it was added. A chunk is skipped if another archiver has stored any of its
+    ///   entries.
     func add(_ logs: [NewLog], at now: Date) throws -> [Bool] {
-        // Each row changes a page of the table and of its two indexes.
+        // In the size estimate, allow three pages per row: one in the table, and one in each of its two indexes.
         try writeAlone(adding: logs.reduce(0) { $0 + $1.chunk.data.count + 3 * 4_096 }) { db in
             let statement = try db.cachedStatement(
                 sql: """
@@ -149,9 +153,9 @@ extension ArchiveDatabase {
         }
     }
 
-    /// The entries of a stretch, each verified.
+    /// Reads and decompresses a log chunk, and verifies every entry in the chunk.
     ///
-    /// - Throws: `ArchiveError` with `damaged`, or `notFound` when it was pruned meanwhile.
+    /// - Throws: `ArchiveError` with `damaged`, or with `notFound` if the chunk has been pruned in the meantime.
     func entries(of log: ArchivedLog) throws -> ByteBuffer {
         let chunk = try reader.read { db -> Chunk in
             let row = try Row.fetchOne(

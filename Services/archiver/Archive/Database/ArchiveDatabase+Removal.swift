@@ -1,15 +1,16 @@
 import FlotillaWire
 import GRDB
 
-/// Removal works on a full disk: it may use the reserve, and its transactions are small.
+/// Deleting data from the archive. Deletion works even on a full disk, because it uses small transactions and can
+/// release the space held by `DiskReserve`.
 extension ArchiveDatabase {
-    /// How many snapshots were removed, and how many stretches of logs.
+    /// The numbers of snapshots and log chunks that were removed.
     package typealias Removed = (snapshots: Int, logs: Int)
 
-    /// How many stretches of a log one transaction removes. Each may lie in a page of its own.
+    /// The maximum number of log chunks to delete in one transaction. Each chunk may modify a separate database page.
     private static let logsAtOnce = 200
 
-    /// The identities of all clusters that have a snapshot.
+    /// Returns the IDs of all clusters that have a snapshot.
     func identities() throws -> [String] {
         try reader.read { db in
             try String.fetchAll(db, sql: "SELECT DISTINCT clusterID FROM snapshot ORDER BY clusterID")
@@ -37,9 +38,10 @@ extension ArchiveDatabase {
         return (snapshots, logs)
     }
 
-    /// Removes everything that the archive has of a cluster.
+    /// Removes all archived data of the cluster with the given ID.
     func remove(identity cluster: String) throws -> Removed {
-        // The log goes first: if this is interrupted, the cluster still has a snapshot and so is still listed.
+        // Delete the log before the snapshots. If the removal is interrupted, the cluster still has a snapshot and so
+        // still appears in `list`.
         let logs = try removeLogs(of: cluster, through: .max)
         try removing { db in
             for table in ["coverage", "copied", "copiedLog", "expected", "deleted"] where try db.tableExists(table) {
@@ -49,21 +51,23 @@ extension ArchiveDatabase {
         return (try removeSnapshots(candidates(of: cluster).map(\.id)), logs)
     }
 
-    /// Gives up to 256 MiB of free pages back to the file system.
+    /// Returns up to 256 MiB of free database pages to the file system.
     ///
-    /// - Returns: whether more free pages can be given back.
+    /// - Returns: whether another call could release more pages.
     @discardableResult
     func shrink() throws -> Bool {
         func freePages() throws -> Int { try pool.read { try Int.fetchOne($0, sql: "PRAGMA freelist_count") ?? 0 } }
         var (left, free) = (65_536, try freePages())
         while left > 0, free > 0 {
-            // The pages that move pass through the write-ahead log.
+            // Limit each step according to the free disk space, because vacuuming writes the relocated pages to
+            // SQLite's write-ahead log.
             let pages = min(left, max(64, min(8_192, try reserve.space().free / 4 / 4_096)))
             try removing { db in try db.execute(sql: "PRAGMA incremental_vacuum(\(pages))") }
             try emptyWriteAheadLog()
             let before = free
             (left, free) = (left - pages, try freePages())
-            // A database that another program has made may not be able to shrink.
+            // Stop if no pages were released. A database that another program has created may not support incremental
+            // vacuuming.
             guard free < before else { return false }
         }
         return free > 0
@@ -76,7 +80,8 @@ extension ArchiveDatabase {
             try emptyWriteAheadLog()
         }
         return try alone {
-            // An archiver may have refilled the reserve meanwhile.
+            // Check again under the lock, because a running archiver may have refilled the reserve file in the
+            // meantime.
             try reserve.releaseIfShort()
             return try pool.write(body)
         }
@@ -105,7 +110,7 @@ extension ArchiveDatabase {
         return count
     }
 
-    /// The snapshots of a cluster, the newest last.
+    /// Returns the snapshots of a cluster as input for the retention policy, ordered from oldest to newest.
     func candidates(of cluster: String) throws -> [Retention.Candidate] {
         let sql = """
             SELECT id, archivedAt,

@@ -3,7 +3,8 @@ import Foundation
 import GRDB
 
 extension ArchiveDatabase {
-    /// Returns all snapshots, or those of the clusters with a name, sorted by cluster and then by log index.
+    /// Returns the snapshots of the clusters named `cluster`, or all snapshots if `cluster` is `nil`, sorted by cluster
+    /// and then by log index.
     package func snapshots(of cluster: String? = nil) throws -> [ArchivedSnapshot] {
         try reader.read { db in
             try ArchivedSnapshot.fetchAll(
@@ -25,7 +26,7 @@ extension ArchiveDatabase {
         }
     }
 
-    /// A snapshot by its number.
+    /// Returns the snapshot with the given number.
     ///
     /// - Throws: `ArchiveError` with `notFound`.
     package func snapshot(_ number: Int64) throws -> ArchivedSnapshot {
@@ -37,9 +38,9 @@ extension ArchiveDatabase {
         }
     }
 
-    /// Puts a snapshot with all its pieces into the archive, in one transaction.
+    /// Stores a snapshot and all chunks in `spool`, in one transaction.
     ///
-    /// - Returns: its number; `nil` if another archiver has stored the same snapshot meanwhile.
+    /// - Returns: the snapshot's number; `nil` if another archiver has already stored the same snapshot.
     func add(_ snapshot: ArchivedSnapshot, _ spool: ChunkSpool) throws -> Int64? {
         let number = try writeAlone(adding: Int(spool.byteCount)) { db -> Int64? in
             try snapshot.insert(db, onConflict: .ignore)
@@ -63,7 +64,7 @@ extension ArchiveDatabase {
         return number
     }
 
-    /// Returns a piece of a snapshot, unverified; `nil` after the last piece.
+    /// Returns the snapshot's chunk at `position` without verifying it, or `nil` if `position` is past the last chunk.
     func chunk(_ position: Int, of snapshot: ArchivedSnapshot) throws -> Chunk? {
         try reader.read { db in
             let row = try Row.fetchOne(

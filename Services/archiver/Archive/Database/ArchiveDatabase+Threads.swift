@@ -4,15 +4,17 @@ import Synchronization
 
 /// The queues for blocking access to an archive: one for reads and one for writes.
 final class ArchiveThreads: Sendable {
-    // They are serial, because a serial queue gets a thread no matter how many other threads are blocked.
+    // The queues are serial, because Dispatch gives a serial queue a thread no matter how many other threads are
+    // blocked.
     fileprivate let reading = DispatchQueue(label: "flotilla.archive.reading")
     fileprivate let writing = DispatchQueue(label: "flotilla.archive.writing")
-    /// The stretches of logs for the next transaction.
+    /// The log chunks that wait for the next write transaction, each with the continuation of its caller.
     fileprivate let logs = Mutex<[(log: NewLog, added: CheckedContinuation<Bool, any Error>)]>([])
 }
 
-/// A commit waits for the disk, and for up to a minute for another process that writes. It must not block the few
-/// threads that run all tasks: the process would stop answering and be considered dead.
+/// Asynchronous access to the archive, on dedicated queues. A commit waits for fsync, and for up to a minute for
+/// another writing process. If it blocked Swift's cooperative thread pool, the archiver would stop responding and be
+/// considered dead.
 extension ArchiveDatabase {
     /// Runs `body` on the read queue, and suspends the task meanwhile.
     func reading<Value: Sendable>(
@@ -24,9 +26,10 @@ extension ArchiveDatabase {
         _ body: @escaping @Sendable (ArchiveDatabase) throws -> Value
     ) async throws -> Value { try await run(body, on: threads.writing) }
 
-    /// Adds a stretch of a log. The waiting stretches of all clusters share one transaction, and so one disk sync.
+    /// Adds a log chunk to the archive. The pending chunks of all clusters are batched into one transaction, so they
+    /// share one fsync.
     ///
-    /// - Returns: whether it was added. It is skipped if another archiver has stored any of its entries.
+    /// - Returns: whether the chunk was added. The chunk is skipped if another archiver has stored any of its entries.
     func append(_ log: NewLog) async throws -> Bool {
         try await withCheckedThrowingContinuation { continuation in
             threads.logs.withLock { $0.append((log, continuation)) }

@@ -1,23 +1,24 @@
 import Foundation
 import GRDB
 
-/// The archive: an SQLite database with snapshots and stretches of logs, in compressed pieces.
+/// The archive: an SQLite database that stores snapshots and ranges of Raft logs as compressed chunks.
 ///
-/// `docs/internals/archive-format.md` describes it for other programs. Several processes may have it open. A writer waits for
-/// another writer for up to the busy timeout, and readers see only committed data.
+/// `docs/internals/archive-format.md` describes the format. Several processes may have the archive open. A writer waits
+/// for another writer for up to the busy timeout, and readers see only committed data.
 package struct ArchiveDatabase: Sendable {
-    /// What an archive is opened for.
+    /// The mode in which an archive is opened.
     package enum Purpose: Sendable {
-        /// To read it as it is now. Later changes are not seen, so pruning can't take pieces away from the reader. The
-        /// write-ahead log grows by those changes until the reader closes the archive.
+        /// Read-only access to the archive as it was when it was opened. Later changes are invisible, so pruning can't
+        /// remove data that the reader needs. SQLite's write-ahead log grows with those changes until the reader closes
+        /// the archive.
         case reading
-        /// To change it.
+        /// Read and write access to an existing archive.
         case changing
-        /// To add to it. It is created if it does not exist.
+        /// Read and write access for adding backups. The archive is created if it does not exist.
         case archiving
     }
 
-    /// "FLTA" in the database's header.
+    /// The SQLite `application_id` that marks a database as an archive: "FLTA" in ASCII.
     static let applicationID = 0x464c_5441
     static let busyTimeout = Duration.seconds(60)
     let pool: DatabasePool
@@ -25,17 +26,18 @@ package struct ArchiveDatabase: Sendable {
     let reserve: DiskReserve
     private let keepsReserve: Bool
     private let view: DatabaseSnapshot?
-    /// `nil` if the archive is open for reading only.
+    /// Detects that the database files were deleted or replaced while open. `nil` if the archive is open only for
+    /// reading.
     private let files: OpenFiles?
     /// The connection for all reads.
     var reader: any DatabaseReader { view ?? pool }
 
-    /// Opens the archive in a file.
+    /// Opens the archive at `path`.
     ///
     /// - Parameters:
-    ///   - keepsReserve: whether to refuse additions that would leave no disk space for a removal.
-    ///   - freeBytes: the room on the disk; `nil` to ask the file system.
-    /// - Throws: `ArchiveError` with `notFound` or `notAnArchive`, or SQLite's error if it can't open the file.
+    ///   - keepsReserve: whether to reject writes that would leave too little disk space to delete data later.
+    ///   - freeBytes: returns the free disk space; `nil` to query the file system.
+    /// - Throws: `ArchiveError` with `notFound` or `notAnArchive`, or SQLite's error if SQLite can't open the file.
     package init(
         path: String, for purpose: Purpose, keepsReserve: Bool = false, freeBytes: (@Sendable () -> Int)? = nil
     ) throws {
@@ -46,11 +48,14 @@ package struct ArchiveDatabase: Sendable {
             pool = try Self.openWithoutWriting(path)
             (view, files) = (try pool.makeSnapshot(), nil)
         } else {
-            // The migrator can't cope with another process that creates the same tables at the same time.
+            // Lock the directory, because GRDB's migrator fails if another process creates the same tables
+            // concurrently.
             pool = try DirectoryLock.hold(Self.directory(of: path)) {
-                // SQLite needs room to open a database.
+                // SQLite needs some free disk space to open a database, so release the reserve file if the disk is
+                // nearly full.
                 try reserve.releaseIfShort()
-                // If the refill fails, the next `claim` reports why.
+                // Ignore a failure to refill the reserve file, because the next `DiskReserve.claim(for:)` reports the
+                // cause.
                 defer { try? reserve.refill() }
                 return try Self.openForWriting(path, creating: purpose == .archiving)
             }
@@ -70,11 +75,14 @@ package struct ArchiveDatabase: Sendable {
         configuration.foreignKeysEnabled = true
         configuration.prepareDatabase { db in
             guard !db.configuration.readonly else { return }
-            // Without it, syncs on macOS leave the data in the drive's cache. Other systems ignore it.
+            // Without `fullfsync`, fsync on macOS leaves the data in the drive's cache. Other systems ignore the
+            // setting.
             try db.execute(sql: "PRAGMA fullfsync = ON")
-            // Lets pruned space return to the file system in steps. It takes effect only in an empty database.
+            // Incremental vacuuming lets the archiver return pruned space to the file system in small steps. The
+            // setting takes effect only in an empty database.
             try db.execute(sql: "PRAGMA auto_vacuum = INCREMENTAL")
-            // Some builds of SQLite overwrite all that is deleted. That takes as much room as the data has.
+            // Some builds of SQLite overwrite all deleted data by default, which needs as much free disk space as the
+            // data occupies.
             try db.execute(sql: "PRAGMA secure_delete = FAST")
             try db.execute(sql: "PRAGMA journal_size_limit = \(64 << 20)")
         }
@@ -87,7 +95,7 @@ package struct ArchiveDatabase: Sendable {
             try openForReading(path, allowingUnfinished: creating).close()
         }
         let pool = try DatabasePool(path: path, configuration: configuration)
-        // Every commit must be on disk when it returns. A new pool sets a weaker level.
+        // Every commit must be durable when it returns, but GRDB opens a pool with a weaker `synchronous` level.
         try pool.writeWithoutTransaction { db in try db.execute(sql: "PRAGMA synchronous = FULL") }
         try migrator.migrate(pool)
         if creating { try pool.write { try $0.execute(sql: additions) } }
@@ -99,8 +107,8 @@ package struct ArchiveDatabase: Sendable {
         do { return try openForReading(path) } catch let error as DatabaseError
             where [.SQLITE_READONLY, .SQLITE_CANTOPEN, .SQLITE_IOERR, .SQLITE_FULL].contains(error.resultCode)
         {
-            // SQLite could not create its files beside the database. It needs none if the database file holds all data
-            // and does not change.
+            // SQLite could not create its auxiliary files next to the database. Open the database as immutable, which
+            // needs no such files, provided that the main file contains all data.
             let file = URL(filePath: path).resolvingSymlinksInPath()
             for other in ["-wal", "-journal"] where DiskReserve.size(of: file.path(percentEncoded: false) + other) > 0 {
                 throw ArchiveError(
@@ -112,6 +120,9 @@ package struct ArchiveDatabase: Sendable {
         }
     }
 
+    /// Opens an existing archive read-only, after rolling back any transaction that a killed writer has left
+    /// unfinished.
+    ///
     /// - Parameter allowingUnfinished: whether to accept a file whose tables have not been created yet.
     private static func openForReading(_ path: String, allowingUnfinished: Bool = false) throws -> DatabasePool {
         guard FileManager.default.fileExists(atPath: path) else {
@@ -126,7 +137,9 @@ package struct ArchiveDatabase: Sendable {
         }
     }
 
-    /// - Parameter uri: what SQLite gets in place of the path.
+    /// Opens the file read-only without any recovery, and checks that it is an archive that this release can read.
+    ///
+    /// - Parameter uri: an SQLite URI to open instead of `path`.
     private static func openAsItIs(
         _ path: String, as uri: String? = nil, allowingUnfinished: Bool
     ) throws -> DatabasePool {
@@ -153,7 +166,8 @@ package struct ArchiveDatabase: Sendable {
     private static func checkIdentity(_ db: Database, _ path: String) throws {
         let identity = try Int.fetchOne(db, sql: "PRAGMA application_id") ?? 0
         guard identity != applicationID else { return }
-        // The migrator creates its own table first, and the process may have been killed right after that.
+        // Accept an empty database that has only the migrator's table. The migrator creates that table first, and the
+        // process may have been killed immediately afterwards.
         let others = try Int.fetchOne(db, sql: "SELECT count(*) FROM sqlite_master WHERE tbl_name <> 'grdb_migrations'")
         guard try identity == 0 && others == 0 && migrator.appliedIdentifiers(db).isEmpty else {
             throw ArchiveError(.notAnArchive, "\(path) is an SQLite database, but not an archive")
@@ -221,8 +235,8 @@ package struct ArchiveDatabase: Sendable {
         return migrator
     }
 
-    /// The tables and the index that releases 0.3 and 0.4 added. They are not a migration, so earlier releases can still
-    /// read and write the archive.
+    /// The SQL that creates the tables and the index introduced in releases 0.3 and 0.4. It is not registered as a
+    /// migration, so that earlier releases can still read and write the archive.
     private static let additions = """
         CREATE TABLE IF NOT EXISTS coverage (
           clusterID TEXT NOT NULL PRIMARY KEY,
@@ -253,12 +267,12 @@ package struct ArchiveDatabase: Sendable {
 
     // MARK: Writing
 
-    /// Makes sure that the archive's path still leads to the file that is open.
+    /// Checks that the archive's files have not been deleted or replaced since they were opened.
     ///
     /// - Throws: `ArchiveError` with `notFound`.
     func checkFiles() throws { try files?.check() }
 
-    /// Checks that the archive's file is still in place and that the disk has room.
+    /// Checks that the archive's files have not been deleted or replaced, and that the disk is not full.
     ///
     /// - Throws: `ArchiveError` with `full` or `notFound`.
     func checkCapacity() throws {
@@ -266,10 +280,10 @@ package struct ArchiveDatabase: Sendable {
         if keepsReserve { try alone { try claimDiskSpace(for: 0) } }
     }
 
-    /// Writes in a transaction, while no other process does.
+    /// Runs `body` in a write transaction, while holding the lock that excludes writers in other processes.
     ///
-    /// - Parameter bytes: about how much it adds.
-    /// - Throws: `ArchiveError` with `full`, and what `alone` throws.
+    /// - Parameter bytes: an estimate of how many bytes the transaction adds.
+    /// - Throws: `ArchiveError` with `full`, and any error from `alone(patience:_:)`.
     func writeAlone<Value>(adding bytes: Int, _ body: (Database) throws -> Value) throws -> Value {
         try alone {
             if keepsReserve { try claimDiskSpace(for: bytes) }
@@ -277,7 +291,8 @@ package struct ArchiveDatabase: Sendable {
         }
     }
 
-    /// A reader may have kept the write-ahead log from being emptied. The disk is not full while that would make room.
+    /// Checks that there is disk space for `bytes` more bytes. If not, truncates SQLite's write-ahead log and checks
+    /// again, because a reader may have prevented an earlier checkpoint.
     private func claimDiskSpace(for bytes: Int) throws {
         do { try reserve.claim(for: bytes) } catch let error as ArchiveError where error.code == .full {
             try checkpoint()
@@ -294,35 +309,38 @@ package struct ArchiveDatabase: Sendable {
         return try DirectoryLock.hold(Self.directory(of: pool.path), patience: patience, body)
     }
 
-    /// Empties the write-ahead log, which otherwise stays as large as the largest snapshot.
+    /// Checkpoints and truncates SQLite's write-ahead log, which otherwise stays as large as the largest snapshot.
     ///
-    /// That is impossible during another's read or write. This does not wait for it, because writers would have to wait
-    /// too. A later call empties the log.
+    /// Does nothing if another connection is reading or writing, because waiting would also block other writers. A
+    /// later call then truncates the log.
     func emptyWriteAheadLog() throws {
         do {
             try alone(patience: .zero) { try checkpoint() }
         } catch let error as DatabaseError where error.resultCode == .SQLITE_BUSY {
-            // Another process writes.
+            // Another process is writing, so leave the checkpoint to a later call.
         }
     }
 
     private func checkpoint() throws {
         try pool.writeWithoutTransaction { db in
             try db.execute(sql: "PRAGMA busy_timeout = 0")
-            // If a reader prevents this, a later call does it. The next commit reports any other error.
+            // Ignore errors. If a reader blocks the checkpoint, a later call repeats it, and the next commit reports
+            // any other error.
             _ = try? db.checkpoint(.truncate)
             try db.execute(sql: "PRAGMA busy_timeout = \(Int(Self.busyTimeout / .milliseconds(1)))")
         }
     }
 
-    /// Closes the files, after any write in progress has ended. All data is then in the database file, so a copy of
-    /// that file is complete. The exception is a long read by another process: then the newest data stays in the
-    /// write-ahead log.
+    /// Waits for any write in progress, and closes the archive. All data is then in the main database file, so a copy
+    /// of that file is complete. The exception is a long read by another process, which keeps the newest data in
+    /// SQLite's write-ahead log.
     package func close() throws {
         if !pool.configuration.readonly {
-            // Removals may have used the reserve. If the refill fails, the next `claim` reports why.
+            // Deletions may have released the reserve file, so refill it. If that fails, the next
+            // `DiskReserve.claim(for:)` reports the cause.
             defer { try? alone(patience: .seconds(1)) { try reserve.refill() } }
-            // Nothing is lost if this fails: the write-ahead log is durable, and is read at the next opening.
+            // No data is lost if the checkpoint fails: SQLite's write-ahead log is durable, and is read when the
+            // archive is next opened.
             _ = try? alone(patience: .seconds(1)) {
                 try pool.barrierWriteWithoutTransaction { db in
                     try db.execute(sql: "PRAGMA busy_timeout = 1000")

@@ -7,9 +7,9 @@ struct ArchiveReader {
     let database: any Backups
     let snapshot: ArchivedSnapshot
 
-    /// Verifies each piece and passes it to `body`, in order. At the end it verifies the snapshot as a whole.
+    /// Verifies each chunk of the snapshot and passes it to `body`, in order. Finally verifies the snapshot as a whole.
     ///
-    /// - Throws: `ArchiveError` with `damaged`, and what `body` throws.
+    /// - Throws: `ArchiveError` with `damaged`, and any error from `body`.
     /// - Returns: the snapshot's metadata, and a digest of its state.
     @discardableResult
     func read(

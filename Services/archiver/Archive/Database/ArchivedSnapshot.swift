@@ -7,42 +7,42 @@ import NIOCore
 
 /// A snapshot in the archive, without its contents.
 package struct ArchivedSnapshot: Codable, Equatable, Sendable, FetchableRecord, PersistableRecord {
-    /// The table.
+    /// The name of the SQLite table that stores these rows.
     package static let databaseTableName = "snapshot"
 
     /// A member of the cluster as of the snapshot.
     package struct Member: Codable, Equatable, Sendable {
-        /// Its name, `server@node`.
+        /// The member's name, in the form `cluster@node`.
         package var server: String
-        /// Where its node was reached.
+        /// The network address of the member's node.
         package var address: String
-        /// `voter`, `non-voter` or `promotable`.
+        /// The member's role: `voter`, `non-voter` or `promotable`.
         package var role: String
     }
 
-    /// Its number in the archive; `nil` before it is there.
+    /// The snapshot's number (row ID) in the archive; `nil` until the snapshot is stored.
     package var id: Int64?
     /// The cluster's name.
     package var cluster: String
-    /// The cluster's identity, in hexadecimal digits.
+    /// The cluster ID, in hexadecimal.
     package var clusterID: String
     /// The name of the state machine.
     package var machine: String
-    /// The machine version that was in effect.
+    /// The state machine version that was in effect at `logIndex`.
     package var machineVersion: Int64
-    /// The machine's own configuration.
+    /// The encoded settings with which the state machine was created.
     package var machineConfiguration: Data
-    /// The last entry that the state includes.
+    /// The index of the last log entry that the snapshot includes.
     package var logIndex: Int64
-    /// The term of that entry.
+    /// The term of the entry at `logIndex`.
     package var term: Int64
-    /// The leader's clock in that entry, in nanoseconds since 1970.
+    /// The leader's timestamp in the entry at `logIndex`, in nanoseconds since 1970.
     package var time: Int64
-    /// The members as of that entry, as JSON.
+    /// The cluster's members as of `logIndex`, as a JSON array of `Member`.
     package var members: String
-    /// The index of the log entry that set these members.
+    /// The index of the configuration entry that established `members`.
     package var configurationIndex: Int64
-    /// The server that it was read from.
+    /// The name of the member from which the snapshot was read.
     package var source: String
     /// The length of the snapshot's file.
     package var fileBytes: Int64
@@ -50,15 +50,15 @@ package struct ArchivedSnapshot: Codable, Equatable, Sendable, FetchableRecord, 
     package var entryBytes: Int64
     /// The number of live entries.
     package var entryCount: Int64
-    /// How many pieces it was cut into.
+    /// The number of chunks in which the snapshot is stored.
     package var chunks: Int64
-    /// The total size of the pieces, compressed.
+    /// The total size of the compressed chunks.
     package var storedBytes: Int64
-    /// CRC-32 of the file and the entries, uncompressed, one after the other.
+    /// The CRC-32 of the uncompressed snapshot file followed by the live entries.
     package var checksum: Int64
-    /// When it was archived, in milliseconds since 1970.
+    /// When the snapshot was archived, in milliseconds since 1970.
     package var archivedAt: Int64
-    /// How long it took to read the snapshot from its server.
+    /// How many seconds it took to read the snapshot from the member.
     package var seconds: Double
     /// CRC-32 of all fields above except `id`.
     package var rowChecksum: Int64
@@ -92,19 +92,21 @@ package struct ArchivedSnapshot: Codable, Equatable, Sendable, FetchableRecord, 
         return Int64(Zlib.checksum(ByteBuffer(bytes: try encoder.encode(plain))))
     }
 
-    /// Its number in the archive; zero before it is stored.
+    /// The snapshot's number in the archive; zero until the snapshot is stored.
     package var number: Int64 { id ?? 0 }
-    /// Its name within its cluster.
+    /// The index and term that identify the snapshot within its cluster.
     var name: SnapshotName {
         SnapshotName(index: LogIndex(UInt64(clamping: logIndex)), term: Term(UInt64(clamping: term)))
     }
-    /// The size of its file and its live entries, uncompressed.
+    /// The uncompressed size of the snapshot file and of the log entries that the state refers to.
     var bytes: Int64 { fileBytes &+ entryBytes }
-    /// Whether it is later than another snapshot of its cluster. The term matters if the cluster has lost entries.
+    /// Returns whether this snapshot is newer than `other`, a snapshot of the same cluster. Terms are compared first,
+    /// because a cluster that has lost entries can have a lower index in a later term.
     func isLater(than other: ArchivedSnapshot) -> Bool { (term, logIndex) > (other.term, other.logIndex) }
-    /// Tells its cluster from namesakes, if it is that cluster's newest snapshot.
+    /// A description that distinguishes this snapshot's cluster from other clusters with the same name. Use it only on
+    /// the cluster's newest snapshot.
     var origin: String { "\(clusterID) (newest snapshot of \(TimestampFormat.text(time)), from \(source))" }
-    /// For messages.
+    /// A description of the snapshot for use in messages.
     var label: String { "snapshot \(number) of \(cluster) through entry \(logIndex)" }
 }
 

@@ -1,34 +1,37 @@
 import FlotillaWire
 import NIOCore
 
-/// What clusters are restored from: an archive, or a folder of its copies.
+/// A store of backups from which clusters can be restored: an archive, or a directory of off-site copies.
 protocol Backups: Sendable {
-    /// All snapshots, or those of the clusters with a name, sorted by cluster and then by log index.
+    /// Returns the snapshots of the clusters named `cluster`, or all snapshots if `cluster` is `nil`, sorted by cluster
+    /// and then by log index.
     func snapshots(of cluster: String?) throws -> [ArchivedSnapshot]
     func snapshot(_ number: Int64) throws -> ArchivedSnapshot
-    /// A piece of a snapshot, unverified; `nil` after the last piece.
+    /// Returns the snapshot's chunk at `position` without verifying it, or `nil` if `position` is past the last chunk.
     func chunk(_ position: Int, of snapshot: ArchivedSnapshot) throws -> Chunk?
 
-    /// The stretches of the cluster with this identity that end after a snapshot, in log order. They may overlap.
+    /// Returns the log chunks of the cluster with the given ID that end after `snapshot`, in log order. The chunks may
+    /// overlap.
     func logs(of cluster: String, after snapshot: ArchivedSnapshot?) throws -> [ArchivedLog]
     func lastLog(of cluster: String) throws -> ArchivedLog?
-    /// The entries of a stretch, each verified.
+    /// Returns the encoded entries of a log chunk, after verifying every entry.
     func entries(of log: ArchivedLog) throws -> ByteBuffer
 
-    /// When a node has confirmed the deletion of a cluster, in nanoseconds since 1970.
+    /// Returns the time at which a node confirmed the cluster's deletion, in nanoseconds since 1970, or `nil` if no
+    /// deletion is recorded.
     func recordedDeletion(of cluster: String) throws -> Int64?
     /// The last time at which the backup of a cluster was known to be complete, if that is recorded.
     func coverage(of cluster: String) throws -> Coverage?
-    /// The names of clusters that are known to have existed, and have no snapshot.
+    /// Returns the names of the clusters that are known to have existed but have no snapshot.
     func namesWithoutSnapshot() throws -> [String]
 }
 
 extension ArchiveDatabase: Backups {}
 
 extension Backups {
-    /// The snapshots of one cluster, the newest last. There is at least one.
+    /// Returns the snapshots of one cluster, ordered from oldest to newest. The result is never empty.
     ///
-    /// - Parameter identity: which cluster is meant, if several have the name.
+    /// - Parameter identity: the cluster ID, which is required if several clusters have the name.
     /// - Throws: `ArchiveError` with `notFound`, or with `invalid` and a list of the clusters if the name is ambiguous.
     func snapshots(ofOne name: String, identity: String?) throws -> [ArchivedSnapshot] {
         let all = try snapshots(of: name).filter { identity == nil || $0.clusterID == identity?.lowercased() }
@@ -58,11 +61,13 @@ extension Backups {
         return (log.lastIndex, log.lastTime)
     }
 
-    /// When a cluster was deleted, in nanoseconds since 1970; `nil` if nothing shows that it was.
+    /// Returns the time at which a cluster was deleted, in nanoseconds since 1970, or `nil` if neither the archived log
+    /// nor a deletion record shows a deletion.
     ///
-    /// - Parameter newest: its newest snapshot.
+    /// - Parameter newest: the cluster's newest snapshot.
     func deletion(after newest: ArchivedSnapshot) throws -> Int64? {
-        // Damaged entries show no end. `verify` and a restore that needs them report the damage.
+        // Look for the entry that deletes the cluster in the last log chunk. Skip the chunk if it is corrupted, because
+        // `verify`, and any restore that needs the chunk, will report the corruption.
         if let log = try lastLog(of: newest.clusterID), log.follows(newest), var rest = try? entries(of: log) {
             while let (header, _) = try EntryReading.next(&rest, log.label) {
                 if header.kind == .endOfLife { return Int64(clamping: header.time) }

@@ -1,27 +1,27 @@
 import NIOCore
 
-/// The part of a snapshot's stream that a piece belongs to.
+/// The section of a snapshot that a chunk belongs to.
 enum ChunkKind: String, Sendable {
     /// Bytes of the snapshot's file.
     case file
-    /// Whole log entries that the snapshot needs.
+    /// Complete log entries that the snapshot's state refers to.
     case entries
 }
 
-/// A compressed piece of a snapshot or of a log.
+/// A compressed part of a snapshot or of a log, as stored in one database row.
 struct Chunk: Sendable {
-    /// The limit for a piece, uncompressed. Streams are cut into pieces of 1 MiB. A single entry may be longer, but not
-    /// longer than a frame.
+    /// The maximum uncompressed size of a chunk. Data is normally split into chunks of 1 MiB. A single log entry may be
+    /// larger, but never exceeds the size of a network frame.
     static let rawBytesMax = (16 << 20) + (64 << 10)
 
     var kind: ChunkKind
-    /// How many bytes it has uncompressed, and their CRC-32.
+    /// The length and the CRC-32 of the uncompressed data.
     var rawBytes: Int
     var checksum: UInt32
-    /// The bytes as zlib has compressed them.
+    /// The zlib-compressed data.
     var data: [UInt8]
 
-    /// Compresses a piece.
+    /// Creates a chunk by compressing `bytes`.
     init(_ kind: ChunkKind, _ bytes: ByteBuffer, level: Int) throws(Zlib.Failure) {
         self.kind = kind
         rawBytes = bytes.readableBytes
@@ -29,7 +29,7 @@ struct Chunk: Sendable {
         data = try Zlib.compress(bytes, level: level)
     }
 
-    /// A piece as it is stored in the database, unverified.
+    /// Creates a chunk from the columns of a database row, without verifying them.
     init(stored kind: ChunkKind, rawBytes: Int, checksum: UInt32, data: [UInt8]) {
         self.kind = kind
         self.rawBytes = rawBytes
@@ -37,7 +37,7 @@ struct Chunk: Sendable {
         self.data = data
     }
 
-    /// Decompresses the piece, and verifies its length and checksum.
+    /// Decompresses the chunk, and verifies its length and checksum.
     ///
     /// - Throws: `ArchiveError` with `damaged`.
     func bytes(_ place: @autoclosure () -> String) throws(ArchiveError) -> ByteBuffer {

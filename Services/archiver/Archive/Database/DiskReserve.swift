@@ -1,20 +1,21 @@
 import Foundation
 
-/// Room on the archive's disk that only removals may use: SQLite must write in order to delete.
+/// Disk space that is set aside for deleting data from the archive, because SQLite needs free space even to delete.
 ///
-/// The room is a file beside the archive, so other programs can't take it either.
+/// The space is held by a file next to the archive, so other programs can't use it either.
 struct DiskReserve: Sendable {
-    /// The minimum size of the file.
+    /// The minimum size of the reserve file.
     static let bytes = 8 << 20
-    /// What a transaction may need beside its data.
+    /// The disk space that a transaction may need in addition to its data.
     private static let margin = 1 << 20
 
     private let name: String
-    /// Resolved on each use: the path may be a symbolic link to another disk, whose target is created later.
+    /// The real path of the archive. It is resolved on each use, because the path may be a symbolic link to another
+    /// disk, whose target is created later.
     private var database: String { (name as NSString).resolvingSymlinksInPath }
     private var path: String { database + ".reserve" }
 
-    /// Stands in for the file system in tests.
+    /// Lets tests override the free disk space that the file system reports.
     private let freeBytes: (@Sendable () -> Int)?
 
     init(beside database: String, freeBytes: (@Sendable () -> Int)? = nil) {
@@ -27,17 +28,18 @@ struct DiskReserve: Sendable {
         let disk = try FileManager.default.attributesOfFileSystem(forPath: ArchiveDatabase.directory(of: database))
         func bytes(_ key: FileAttributeKey) -> Int { Int(clamping: (disk[key] as? NSNumber)?.uint64Value ?? 0) }
         let total = bytes(.systemSize)
-        // Some file systems report no size. There, only a failed write shows that the disk is full.
+        // Some file systems report a size of zero. Treat them as unlimited, so that only a failed write shows that the
+        // disk is full.
         return total == 0 ? (.max, .max) : (total, freeBytes?() ?? bytes(.systemFreeSize))
     }
 
-    /// Fills the reserve, and checks that the disk also has room to add `bytes`.
+    /// Fills the reserve file, and checks that the disk also has enough free space to add `bytes` to the archive.
     ///
     /// - Throws: `ArchiveError` with `full`.
     func claim(for bytes: Int) throws {
-        // Deleting a snapshot writes less than a hundredth of its size.
+        // Reserve an extra 1% of the new data, because deleting a snapshot writes less than 1% of the snapshot's size.
         let lacking = try grow(to: Self.bytes + bytes / 100 / Self.margin * Self.margin)
-        // All is written twice: into the write-ahead log, and from there into the database.
+        // SQLite writes all data twice: first to its write-ahead log, and then to the database file.
         let needed = 2 * bytes + Self.size(of: database + "-wal") + Self.margin + lacking
         let free = try space().free
         guard free >= needed else {
@@ -56,12 +58,14 @@ struct DiskReserve: Sendable {
         guard truncate(path, 0) == 0 || errno == ENOENT else { throw ArchiveError(errno: errno, "can't empty \(path)") }
     }
 
-    /// Refills a released reserve, as far as the disk has room.
+    /// Refills the reserve file, if the file exists, as far as the free disk space allows.
     func refill() throws {
         if FileManager.default.fileExists(atPath: path) { _ = try grow(to: Self.bytes) }
     }
 
-    /// - Returns: how many bytes the disk had no room for.
+    /// Extends the reserve file to `size` bytes.
+    ///
+    /// - Returns: the number of bytes that could not be written because the disk is full.
     private func grow(to size: Int) throws -> Int {
         var left = size - Self.size(of: path)
         guard left > 0 else { return 0 }
@@ -72,7 +76,7 @@ struct DiskReserve: Sendable {
             throw ArchiveError(errno: errno, "can't open \(path)")
         }
         defer { close(descriptor) }
-        // A file system that compresses would keep no room for zeros.
+        // Write pseudo-random data, because zeros would occupy no space on a compressing file system.
         let noise = (0..<UInt64(Self.margin / 8)).map(\.hashValue)
         while left > 0 {
             let written = write(descriptor, noise, min(left, Self.margin))

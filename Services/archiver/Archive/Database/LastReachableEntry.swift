@@ -7,7 +7,8 @@ struct LastReachableEntry: Equatable {
     /// The leader's timestamp in the entry, in nanoseconds since 1970.
     var time: Int64
 
-    /// The moment until which the cluster is known to have had no later entry.
+    /// Returns the time until which the cluster is known to have had no later entry, or `nil` if `coverage` is missing
+    /// or refers to a later entry.
     func coveredTime(by coverage: Coverage?) -> Int64? {
         guard let coverage, coverage.logIndex <= index, coverage.term <= term else { return nil }
         return coverage.time
@@ -22,7 +23,7 @@ extension ArchiveDatabase {
             let runs = try Self.runs(db, of: cluster)
             return try snapshots.map { snapshot in
                 let own = LastReachableEntry(index: snapshot.logIndex, term: snapshot.term, time: snapshot.time)
-                // The database may be damaged, so the arithmetic must not trap.
+                // Use wrapping arithmetic, because values from a corrupted database must not cause a trap.
                 guard let run = runs.first(where: { $0.end.index > snapshot.logIndex }),
                     run.first &- 1 <= snapshot.logIndex
                 else { return own }
@@ -31,13 +32,15 @@ extension ArchiveDatabase {
                 let end = LastReachableEntry(
                     index: run.end.index, term: try row?.decode(atIndex: 0) ?? 0, time: try row?.decode(atIndex: 1) ?? 0
                 )
-                // If the log ends in an earlier term than the snapshot, the cluster has lost those entries.
+                // Ignore an archived log that ends in an earlier term than the snapshot, because the cluster has since
+                // lost those entries.
                 return end.term < own.term ? own : end
             }
         }
     }
 
-    /// A run of entries without a gap: its first index, and its last index with the row that holds it.
+    /// A sequence of log chunks without a gap: its first index, its last index, and the row that contains the last
+    /// entry.
     private typealias Run = (first: Int64, end: (index: Int64, row: Int64))
 
     private static func runs(_ db: Database, of cluster: String) throws -> [Run] {

@@ -1,30 +1,34 @@
 import Foundation
 
-/// Which snapshots of a cluster stay in an archive.
+/// The policy that decides which snapshots of a cluster are kept in an archive.
 ///
-/// Restoring to a time needs the newest snapshot before that time, and the log after it. So that snapshot stays,
-/// however old it is. All times are in milliseconds since 1970.
+/// Restoring to a point in time needs the newest snapshot before that time, and the log after that snapshot. That
+/// snapshot is therefore kept regardless of its age. All times are in milliseconds since 1970.
 package struct Retention: Equatable, Sendable {
     /// The number of snapshots to keep if `keep` is not set.
     static let defaultCount = 10
-    /// The restore window if `keep` is not set.
+    /// How far back a restore can go if `keep` is not set: 24 hours.
     private static let defaultWindow: Int64 = 86_400_000
-    /// The distance between snapshots that stay only because of `extendedSince`. The log covers the time between them.
+    /// The minimum time between snapshots that are kept only because of `extendedSince`. The archived log covers the
+    /// time between them.
     private static let extendedSpacing: Int64 = 3_600_000
 
-    /// How many snapshots stay, 1 or more. Those within `spacing` of the previous one don't count.
+    /// The number of snapshots to keep, at least 1. A snapshot that was archived within `spacing` of the previous
+    /// snapshot is not counted.
     package var count: Int
-    /// A snapshot that was archived less than this many milliseconds after the previous one is removed, unless it is
-    /// the newest or follows a gap in the log.
+    /// A snapshot that was archived less than this many milliseconds after the previous snapshot is removed, unless it
+    /// is the newest snapshot or follows a gap in the log.
     package var spacing: Int64
-    /// A restore to this time must stay possible, even if that needs more than `count` snapshots; `nil` for no promise.
+    /// A restore to this time must remain possible, even if that requires more than `count` snapshots; `nil` for no
+    /// such guarantee.
     package var promisedSince: Int64?
-    /// Restores to earlier times need not be possible. This overrides the other settings; `nil` for no age limit.
+    /// Snapshots that are needed only for restores to before this time are removed. This overrides the other settings;
+    /// `nil` for no age limit.
     package var archivedBefore: Int64?
     /// A restore to this time stays possible as long as the archive is within its `SizeLimit`.
     var extendedSince: Int64?
 
-    /// Creates a retention. A `count` below 1 is raised to 1.
+    /// Creates a retention policy. A `count` below 1 is treated as 1.
     package init(count: Int, spacing: Int64 = 0, promisedSince: Int64? = nil, archivedBefore: Int64? = nil) {
         self.count = max(1, count)
         self.spacing = spacing
@@ -32,15 +36,17 @@ package struct Retention: Equatable, Sendable {
         self.archivedBefore = archivedBefore
     }
 
-    /// The retention of an archiver that takes a snapshot at every interval.
+    /// Creates the retention policy of a running archiver that takes up to one snapshot per `interval`.
     ///
     /// - Parameters:
-    ///   - keep: the number of snapshots; `nil` for the default number, extended to the default window.
-    ///   - days: how far back a restore can go at most; `nil` for no limit.
+    ///   - keep: the number of snapshots to keep; `nil` to keep the default number and also the last 24 hours of
+    ///     history.
+    ///   - days: the maximum number of days of history to keep; `nil` for no limit.
     init(count keep: Int?, interval: Duration, days: Double?, now: Date = .now) {
         let count = keep ?? Self.defaultCount
         let milliseconds = interval / .milliseconds(1)
-        // The spacing is a little less than the interval, since a snapshot may take less time than the previous one.
+        // Use 90% of the interval as the spacing, because a snapshot that takes less time than its predecessor is
+        // archived less than one interval after it.
         self.init(
             count: count, spacing: Int64(milliseconds * 0.9),
             promisedSince: now.milliseconds - Int64(milliseconds * Double(count - 1)),
@@ -48,17 +54,20 @@ package struct Retention: Equatable, Sendable {
         if keep == nil { extendedSince = now.milliseconds - Self.defaultWindow }
     }
 
-    /// The properties of a snapshot that decide whether it stays.
+    /// The properties of a snapshot that determine whether the snapshot is kept.
     struct Candidate: Equatable {
         var id: Int64
         var archivedAt: Int64
-        /// Whether the archived log resumes at this snapshot after a gap, so that no earlier snapshot leads to it.
+        /// Whether the archived log resumes at this snapshot after a gap, so that its state cannot be reached from an
+        /// earlier snapshot.
         var beginsLog = false
     }
 
-    /// Returns the snapshots to remove, given all snapshots of one cluster in log order. The newest always stays.
+    /// Returns the IDs of the snapshots to remove, given all snapshots of one cluster in log order. The newest snapshot
+    /// is always kept.
     ///
-    /// Snapshots are thinned out from the oldest on, so the result does not depend on how often this runs.
+    /// Snapshots are thinned out starting from the oldest, so the result does not depend on how often the archive is
+    /// pruned.
     func superfluous(among snapshots: [Candidate]) -> [Int64] {
         var kept: [Candidate] = []
         // The positions in `kept` of the snapshots that count towards `count`.
@@ -78,7 +87,8 @@ package struct Retention: Equatable, Sendable {
         return snapshots.map(\.id).filter { !staying.contains($0) }
     }
 
-    /// The values of `extendedSince` at which one more snapshot is removed, in log order.
+    /// Returns the times to which `extendedSince` can be advanced to shorten the restore window, in log order. Each
+    /// time makes one more snapshot removable.
     func laterStarts(among snapshots: [Candidate]) -> [Int64] {
         var minimum = self
         minimum.extendedSince = nil

@@ -1,19 +1,19 @@
 import CZlib
 import NIOCore
 
-/// Compression as zlib does it (RFC 1950), of pieces whose length is known.
+/// Compresses and decompresses chunks of known length in the zlib format (RFC 1950).
 enum Zlib {
-    /// What was wrong.
+    /// An error from compression or decompression.
     struct Failure: Error, CustomStringConvertible {
         let description: String
     }
 
-    /// How much is compressed in one piece at most.
+    /// The size at which data is split into separately compressed chunks.
     static let pieceBytes = 1 << 20
 
-    /// Compresses bytes.
+    /// Compresses `bytes` into one zlib stream.
     ///
-    /// - Parameter level: from 1, the fastest, to 9, the shortest.
+    /// - Parameter level: from 1 (fastest) to 9 (smallest output).
     static func compress(_ bytes: ByteBuffer, level: Int) throws(Failure) -> [UInt8] {
         let limit = compressBound(uLong(bytes.readableBytes))
         var status = Z_OK
@@ -33,7 +33,8 @@ enum Zlib {
     /// Decompresses data that must yield exactly `count` bytes. It allocates memory for only that many, however far the
     /// data would expand.
     static func decompress(_ compressed: [UInt8], count: Int) throws(Failure) -> ByteBuffer {
-        // The extra byte reveals output that is too long. zlib also needs a buffer for empty output.
+        // Allocate one extra byte to detect output that is too long. This also gives zlib the buffer that it requires
+        // for empty output.
         var length = uLong(count + 1)
         var status = Z_OK
         var used = uLong(compressed.count)

@@ -6,49 +6,56 @@ import ServiceLifecycle
 
 /// The settings of an archiver.
 package struct ArchiverConfiguration: Sendable {
-    /// Nodes to connect to; the others are found through them.
+    /// The nodes to contact first. The archiver discovers the other nodes through them.
     package var endpoints: [NodeAddress]
     /// The directory with the archiver's certificate; `nil` for plain connections.
     package var certsDirectory: String?
-    /// The file of the archive.
+    /// The path of the archive file.
     package var database: String
     /// The clusters to archive; `nil` for all.
     package var clusters: Set<ClusterName>?
-    /// How often a cluster that changes gets a snapshot, or is checked for the need of one.
+    /// How often the archiver checks whether a cluster that has changed needs a new snapshot. Without
+    /// `defersSnapshots`, every such check takes a snapshot.
     package var interval = Duration.seconds(300)
-    /// Whether a large cluster gets a new snapshot only when its log has grown enough. Copies of the log are made meanwhile.
+    /// Whether the next snapshot of a large cluster is postponed until its log has grown enough. Until then, off-site
+    /// copies contain only the new log entries.
     package var defersSnapshots = true
-    /// How many snapshots of each cluster stay, about an interval apart; `nil` for the default restore window.
+    /// How many snapshots of each cluster to keep, about one `interval` apart; `nil` for the default restore window of
+    /// 24 hours.
     package var keep: Int?
     /// How many days back a restore can go at most; `nil` for no limit.
     package var keepDays: Double?
-    /// zlib's level, 1 to 9.
+    /// The zlib compression level, from 1 to 9.
     package var level = 3
-    /// Whether logs are archived too.
+    /// Whether the Raft log between snapshots is archived too.
     package var archivesLogs = true
-    /// The shell command that copies each cluster's newest snapshot elsewhere; `nil` for no copies.
+    /// The shell command that uploads new backups to off-site storage; `nil` for no off-site copies.
     package var copyCommand: String?
-    /// Which snapshots stay as of now.
+    /// The retention policy that results from these settings at the current time.
     var retention: Retention { Retention(count: keep, interval: interval, days: keepDays) }
-    /// When the log does in place of a snapshot; `nil` if it never does.
+    /// The policy for postponing snapshots while the archived log is sufficient; `nil` if snapshots are never
+    /// postponed.
     var deferral: SnapshotDeferral? { defersSnapshots && archivesLogs ? SnapshotDeferral(keepDays: keepDays) : nil }
 
-    /// Takes the settings that have no default.
+    /// Creates a configuration from the required settings. All other settings get their defaults.
     package init(endpoints: [NodeAddress], database: String) {
         self.endpoints = endpoints
         self.database = database
     }
 }
 
-/// Keeps copies of clusters: snapshots of each, and the committed log between them.
+/// The service that continuously backs up clusters: it archives snapshots of each cluster, and the committed log
+/// entries between the snapshots.
 struct Archiver: Service {
-    /// How often the retention is applied to all clusters.
+    /// How often the retention policy is applied to all clusters.
     private static let sweepInterval = Duration.seconds(3_600)
-    /// How often the size of the archive is compared with its limit, at least.
+    /// The maximum time between checks of the archive's size limit.
     private static let sizeCheckInterval = Duration.seconds(30)
-    /// How many snapshots are read from one node at a time: each takes a processor to compress.
+    /// The maximum number of snapshots that are read concurrently from one node. Compressing each snapshot occupies a
+    /// CPU core.
     private static let pullsAtOnce = 2
-    /// How many logs catch up at one node at a time: each holds a few MiB.
+    /// The maximum number of clusters whose log backlog is read concurrently from one node. Each read holds a few MiB
+    /// of memory.
     private static let logReadsAtOnce = 8
 
     let configuration: ArchiverConfiguration
@@ -59,7 +66,7 @@ struct Archiver: Service {
     let logger: Logger
     private let stateSizes = StateSizes()
 
-    /// Archives until it is told to stop. Nodes that can't be reached are waited for.
+    /// Archives the clusters until graceful shutdown or cancellation. Keeps retrying while nodes are unreachable.
     func run() async throws {
         try await cancelWhenGracefulShutdown {
             do { try await work() } catch is CancellationError {}
@@ -91,13 +98,14 @@ struct Archiver: Service {
     private func connect() async throws -> FlotillaClient {
         var settings = ClientConfiguration()
         settings.certsDirectory = configuration.certsDirectory
-        // The client logs a warning if one node refuses it while others accept it.
+        // Pass the logger to the client, which logs a warning if one node rejects the connection while other nodes
+        // accept it.
         settings.logger = logger
         settings.logger.logLevel = max(logger.logLevel, .warning)
         var pause = Duration.seconds(1)
         while true {
             do { return try await FlotillaClient.connect(to: configuration.endpoints, configuration: settings) } catch {
-                // The nodes may be about to get their access files.
+                // Also retry after a `forbidden` error, because the nodes' access files may be about to be updated.
                 guard error.isOutage || error.code == .forbidden else { throw error }
                 counters.noteFailure(error)
                 logger.warning("no node can be reached: \(error)")
@@ -107,7 +115,8 @@ struct Archiver: Service {
         }
     }
 
-    /// Surveys the fleet periodically, and starts a task for each new cluster.
+    /// Periodically asks all nodes which clusters they host, and starts an archiving task for each new cluster. Also
+    /// runs the tasks that prune the archive.
     private func followClusters(of fleet: inout FollowedFleet, _ client: FlotillaClient) async throws {
         let limiters = (
             snapshots: KeyedSemaphores<NodeName>(Self.pullsAtOnce), logs: KeyedSemaphores<NodeName>(Self.logReadsAtOnce)
@@ -133,17 +142,18 @@ struct Archiver: Service {
         }
     }
 
-    /// From two seconds for a small fleet to five for 1,000 clusters: a long list costs the nodes more work.
+    /// Returns the time between two polls of the nodes: from two seconds for a small fleet to five seconds for 1,000
+    /// clusters, because a long cluster list is more work for the nodes.
     private func pause(betweenSurveysOf clusters: Int) -> Duration {
         min(configuration.interval, .milliseconds(min(2_000 + 3 * clusters, 5_000)))
     }
 
-    /// Applies the retention to all clusters, also to those that get no new snapshots.
+    /// Applies the retention policy to all clusters once an hour, including clusters that get no new snapshots.
     private func sweep() async throws {
         while true {
             let retention = configuration.retention
             do {
-                // In small steps, so that logs are archived meanwhile.
+                // Prune one cluster per write, so that log entries can be archived in between.
                 for id in try await database.reading({ try $0.identities() }) {
                     try Task.checkCancellation()
                     _ = try await database.writing { try $0.prune(retention, ofIdentity: id) }
@@ -154,7 +164,7 @@ struct Archiver: Service {
                 counters.noteFailure(error)
                 logger.warning("what is too old can't be removed now: \(error)")
             }
-            // Snapshots expire as time passes, so no event can trigger this.
+            // Poll, because snapshots expire with the passage of time and no event signals that.
             try await Task.sleep(for: Self.sweepInterval)
         }
     }

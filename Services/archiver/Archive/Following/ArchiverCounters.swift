@@ -2,34 +2,34 @@ import Foundation
 import GRDB
 import Synchronization
 
-/// What an archiver has done and seen since it was started.
+/// The counters and gauges behind the archiver's metrics. Counters start at zero when the process starts.
 final class ArchiverCounters: Sendable {
     struct Values: Sendable {
-        /// The clusters that are archived.
+        /// The clusters that are currently being archived.
         var clusters: [FollowedCluster] = []
-        /// Clusters that the settings name, and that don't run.
+        /// The number of clusters that are listed in the `clusters` setting but are not running.
         var missingClusters = 0
         var silentNodes = 0
         var snapshots: UInt64 = 0
         var failures: UInt64 = 0
-        /// The failures that a full disk has caused.
+        /// The number of failures that were caused by a full disk.
         var diskFull: UInt64 = 0
         var logEntries: UInt64 = 0
         var gaps: UInt64 = 0
-        /// Copies that the copy command has completed.
+        /// The number of off-site copies that the copy command has uploaded.
         var copies: UInt64 = 0
-        /// When the longest wait of a snapshot for the copy command began; `nil` if none waits.
+        /// The time since which the oldest pending off-site copy has been due; `nil` if no copy is pending.
         var copyWaitsSince: Date?
-        /// When the last survey was processed, in seconds since 1970.
+        /// When the archiver last processed the nodes' cluster lists, in seconds since 1970.
         var lastPass: Double = 0
     }
 
     private let values = Mutex(Values())
 
-    /// The values now.
+    /// A consistent copy of the current values.
     var now: Values { values.withLock { $0 } }
 
-    /// Changes them.
+    /// Modifies the values under the lock.
     func update(_ body: (inout Values) -> Void) { values.withLock { body(&$0) } }
 
     /// Counts a failure.

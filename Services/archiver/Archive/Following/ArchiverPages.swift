@@ -3,7 +3,7 @@ import FlotillaWire
 import Foundation
 import Hummingbird
 
-/// What an archiver serves: its metrics.
+/// The archiver's HTTP endpoint `/metrics`.
 struct ArchiverPages: Sendable {
     let database: ArchiveDatabase
     let counters: ArchiverCounters
@@ -84,7 +84,8 @@ struct ArchiverPages: Sendable {
         }
     }
 
-    /// Leaves out values that can't be read: the other metrics matter most when the archive is in trouble.
+    /// Adds the metrics about the archive file and its disk. Omits values that can't be read instead of failing,
+    /// because the other metrics matter most when the archive has a problem.
     private func addArchive(to text: inout MetricsText) async {
         text.add(
             "flotilla_archiver_file_missing", .gauge, "1 if the archive's file was removed or replaced.",

@@ -2,8 +2,8 @@ import FlotillaCommandLine
 import Foundation
 import Synchronization
 
-/// A temporary file for the pieces of a snapshot, until they go into the database in one transaction. The file has no
-/// name, so nothing is left of it however the process ends.
+/// A temporary file that buffers the chunks of a snapshot until they are written to the database in one transaction.
+/// The file is unlinked, so it disappears even if the process crashes.
 final class ChunkSpool: Sendable {
     private struct Place {
         var kind: ChunkKind
@@ -26,11 +26,11 @@ final class ChunkSpool: Sendable {
 
     deinit { close(descriptor) }
 
-    /// How many pieces there are, and how many bytes they have.
+    /// The number of buffered chunks, and their total compressed size.
     var count: Int { places.withLock { $0.all.count } }
     var byteCount: Int64 { places.withLock { $0.end } }
 
-    /// Adds a piece. Calls must not overlap.
+    /// Appends a chunk to the file. Must not be called concurrently.
     func append(_ chunk: Chunk) throws {
         let end = byteCount
         var written = 0
@@ -53,7 +53,7 @@ final class ChunkSpool: Sendable {
         }
     }
 
-    /// Reads a piece back.
+    /// Reads the chunk at `position` from the file.
     subscript(position: Int) -> Chunk {
         get throws {
             let place = places.withLock { $0.all[position] }

@@ -2,12 +2,13 @@ import FlotillaClient
 import FlotillaWire
 import Logging
 
-/// The committed log between snapshots.
+/// Archiving of the committed log entries between snapshots.
 extension ClusterFollower {
-    /// How often each member is told how far the log has been read. It then keeps the later entries for two minutes.
+    /// How often the archiver reports its read position to each member. After each report, the member retains the later
+    /// entries for two minutes.
     private static let holdInterval = Duration.seconds(15)
 
-    /// Archives the log until it is cancelled.
+    /// Archives the cluster's log until the task is cancelled, and retries after errors.
     func keepLog() async throws {
         var progress = LogProgress()
         var pause = Self.pause
@@ -22,12 +23,14 @@ extension ClusterFollower {
                 logger.warning("the log can't be archived: \(error)")
                 pause = min(pause * 2, Self.pauseMax)
             }
-            // A back-off. A member announces new entries only while it is followed, and none is followed now.
+            // Back off before the next attempt. There is no event to wait for, because a member reports new entries
+            // only in response to a pending read.
             try await Task.sleep(for: pause)
         }
     }
 
-    /// Makes all members keep the entries that have not been read yet, since the followed member may fail at any time.
+    /// Periodically asks all members to retain the entries that have not been read yet, because the member from which
+    /// the log is being read may fail at any time.
     func holdLogs() async throws {
         // The first pause is random, so that the clusters' requests are spread out.
         var pause = Self.holdInterval * Double.random(in: 0.1...1)
@@ -37,7 +40,7 @@ extension ClusterFollower {
             let last = cluster.reading.last ?? archived ?? view.goal.index
             await withDiscardingTaskGroup { group in
                 for server in view.sources {
-                    // Only the request matters, not its answer. `keepLog` reports what is wrong with a member.
+                    // Ignore the response and any error, because `keepLog` reports problems with members.
                     group.addTask { try? await client.holdLog(from: last.next, of: server) }
                 }
             }
@@ -49,7 +52,7 @@ extension ClusterFollower {
     /// Reads the log after the last archived entry from each member in turn, until one has supplied new entries.
     private func followLog(_ progress: inout LogProgress) async throws {
         let view = cluster.view
-        // Entries without a snapshot before them are of no use.
+        // Wait for the first snapshot, because log entries cannot be restored without a preceding snapshot.
         guard let end = try await database.reading({ try $0.logEnd(of: view.id) }) else { return }
         let last = progress.start(after: end)
         cluster.noteRead(through: last)
@@ -65,7 +68,8 @@ extension ClusterFollower {
                 }
             } catch  where error.isFaultOfMember {
                 logger.debug("\(server.id): \(error)")
-                // An unreachable member shows only in the log's age. One that sends invalid data is a failure.
+                // Invalid data from a member is reported as a failure. An unreachable member is not, and shows only in
+                // the metric for the age of the archived log.
                 if error is ArchiveError { failure = error }
             }
             if try await database.reading({ try $0.lastEntry(of: view.id) }) > last { return progress.goesOn() }

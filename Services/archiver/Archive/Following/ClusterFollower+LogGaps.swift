@@ -1,9 +1,10 @@
 import FlotillaWire
 import Logging
 
-/// Tracks where archiving of a cluster's log continues, and whether the next entries are gone from all members.
+/// Tracks the index at which archiving of a cluster's log continues, and whether all members have compacted the next
+/// entries.
 struct LogProgress {
-    /// How long to wait for silent members if those that answer no longer have the next entries.
+    /// How long to wait for unreachable members if the reachable members have compacted the next entries.
     static let patience = Duration.seconds(60)
 
     private var skipped = LogIndex.zero
@@ -14,7 +15,7 @@ struct LogProgress {
     /// - Parameter end: the result of `ArchiveDatabase.logEnd`.
     func start(after end: LogIndex) -> LogIndex { max(end, skipped) }
 
-    /// Notes that entries have arrived, or that none are missing.
+    /// Resets the wait for missing entries. Called when entries have arrived or no member reports a gap.
     mutating func goesOn() { missingSince = nil }
 
     /// Skips the log through `index`, because a snapshot covers those entries.
@@ -23,9 +24,10 @@ struct LogProgress {
         missingSince = nil
     }
 
-    /// Notes that `count` members no longer have the next entries, and that no member has sent them.
+    /// Records that `count` members have compacted the next entries, and that no other member has sent them.
     ///
-    /// - Returns: whether to give the entries up: all members lack them, or `patience` has run out.
+    /// - Returns: whether to accept a gap in the archived log, because all members lack the entries or `patience` has
+    ///   elapsed.
     mutating func isGone(at count: Int, of members: Int, now: ContinuousClock.Instant = .now) -> Bool {
         guard count < members else { return true }
         let since = missingSince ?? now
@@ -34,14 +36,14 @@ struct LogProgress {
     }
 }
 
-/// Entries that no member has any more, and that were not archived.
+/// Handling of gaps: ranges of entries that all members compacted before the entries were archived.
 extension ClusterFollower {
-    /// Skips a gap in the log. Archiving continues after the oldest snapshot that reaches up to a member's log. If
-    /// there is no such snapshot, it asks for one.
+    /// Skips a gap in the log. Archiving continues after the oldest archived snapshot whose following entries a member
+    /// still has. If there is no such snapshot, requests a new snapshot.
     ///
     /// - Parameters:
-    ///   - last: the last entry that is archived.
-    ///   - first: the first that a member still has.
+    ///   - last: the index of the last archived entry.
+    ///   - first: the lowest index that any member still has.
     func skip(after last: LogIndex, to first: LogIndex, _ progress: inout LogProgress) async throws {
         guard let base = try await database.reading({ try $0.firstSnapshot(of: cluster.id, from: first.previous) })
         else { return cluster.needSnapshot(from: first.previous) }

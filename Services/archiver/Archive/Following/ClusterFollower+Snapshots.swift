@@ -3,17 +3,19 @@ import FlotillaWire
 import Foundation
 import Logging
 
-/// A snapshot in each interval in which the cluster has changed, unless the log does in its place.
+/// Archiving of snapshots. A cluster gets a snapshot in each interval in which it has changed, unless
+/// `SnapshotDeferral` decides that the archived log is sufficient.
 extension ClusterFollower {
-    /// How long a member gets for a snapshot before the next one is asked, at least and at most.
+    /// The lower and upper bounds of the timeout for a member to write a snapshot. After the timeout, the next member
+    /// is asked.
     private static let patience = Duration.seconds(10)...Duration.seconds(60)
-    /// How long a snapshot waits for a log that makes no progress.
+    /// How long a snapshot is delayed while the reading of the log makes no progress.
     private static let logPatience = Duration.seconds(15)
 
     /// The member that supplied the last snapshot, and how long it took to write it.
     private typealias Source = (server: ServerPlace, duration: Duration)
 
-    /// Archives snapshots until the cluster is gone.
+    /// Archives snapshots whenever they are due, until the cluster no longer exists or the task is cancelled.
     func keepSnapshots() async throws {
         var schedule = SnapshotSchedule(interval: configuration.interval)
         var source: Source?
@@ -22,7 +24,8 @@ extension ClusterFollower {
         var pause = Self.pause
         while !cluster.isRetired {
             try Task.checkCancellation()
-            // A retry keeps the goal of the first attempt: a large snapshot that meets it may be finished by now.
+            // A retry keeps the target index of the failed attempt, because a large snapshot that includes that index
+            // may have been completed in the meantime.
             let latest = cluster.view
             let view = failed.flatMap { $0.mark != nil && $0.goal.term == latest.goal.term ? $0 : nil } ?? latest
             do {
@@ -33,14 +36,16 @@ extension ClusterFollower {
                 try Task.checkCancellation()
                 counters.noteFailure(error)
                 logger.warning("a snapshot can't be archived now: \(error)")
-                // Each attempt is work for the cluster, so the pauses grow.
+                // Back off exponentially, because each attempt puts load on the cluster.
                 try await Task.sleep(for: pause)
                 (failed, pause) = (view, min(pause * 2, Self.pauseMax))
             }
         }
     }
 
-    /// - Returns: how long to wait before the next check, unless `wakeSignal` comes first.
+    /// Archives a snapshot if the cluster has changed and a snapshot is due.
+    ///
+    /// - Returns: how long to wait before the next check, unless `wakeSignal` is raised first.
     private func archiveSnapshotIfDue(
         for view: ClusterView, _ schedule: inout SnapshotSchedule, _ source: inout Source?,
         _ shrink: inout ShrinkDetector
@@ -49,7 +54,8 @@ extension ClusterFollower {
         guard newest?.includes(view.goal) != true, view.goal.index > .zero, !cluster.view.sources.isEmpty else {
             return Self.pauseMax
         }
-        // A snapshot taken without a leader can't count as fresh, so wait for the election to end.
+        // Without a confirmed leader, the archiver cannot tell whether a snapshot is up to date, so wait for the
+        // election to finish.
         let isElecting = view.mark == nil && -cluster.freshness.log.timeIntervalSinceNow < FollowedFleet.leaderPatience
         if isElecting, newest != nil { return Self.pauseMax }
         let isNeeded = newest.map { $0.index < cluster.neededSnapshot ?? .zero } ?? true
@@ -64,7 +70,8 @@ extension ClusterFollower {
             return .zero
         }
         do { source = try await archiveSnapshot(including: view.goal, after: source) } catch {
-            // An old snapshot is better than none: the log can go on after it.
+            // If the cluster has no backup at all, fall back to an outdated snapshot, after which the log can be
+            // archived.
             if newest == nil, error is FlotillaError { try await archiveAnySnapshot() }
             throw error
         }
@@ -74,7 +81,8 @@ extension ClusterFollower {
         return .zero
     }
 
-    /// Whether the log is being archived and is too short to be worth a snapshot, and the state has not shrunk.
+    /// Returns whether the next snapshot can be postponed. That requires that the log has been read through `goal`,
+    /// that the log since the last snapshot is still short, and that the state has not shrunk significantly.
     private func logSuffices(through goal: AppliedEntry, _ shrink: inout ShrinkDetector) async throws -> Bool {
         let reading = cluster.reading
         guard let deferral = configuration.deferral, !reading.isStuck, reading.last ?? .zero >= goal.index else {
@@ -90,7 +98,8 @@ extension ClusterFollower {
         return !shrink.hasShrunk(to: bytes, snapshotBytes: backlog.snapshotBytes)
     }
 
-    /// Waits until the log is read through `index`, because a member removes entries when it takes a snapshot.
+    /// Waits until the log has been read through `index`, or until reading stalls. Called before a snapshot is
+    /// requested, because a member may compact its log when it takes a snapshot.
     private func waitForLog(through index: LogIndex) async throws {
         var progress = (last: cluster.reading.last, at: ContinuousClock.now)
         while progress.last ?? .zero < index, !cluster.reading.isStuck, .now - progress.at < Self.logPatience {
@@ -100,12 +109,14 @@ extension ClusterFollower {
         }
     }
 
-    /// Asks each member in turn for a snapshot, until one supplies a snapshot that includes `goal`.
+    /// Asks each member in turn for a snapshot, until a member supplies a snapshot that includes `goal`, and archives
+    /// that snapshot.
     ///
-    /// - Throws: `FlotillaError` that says what was wrong with each member, and what the archive throws.
+    /// - Throws: `FlotillaError` with the reason why each member failed, or any error from writing to the archive.
     private func archiveSnapshot(including goal: AppliedEntry, after last: Source?) async throws -> Source {
         let view = cluster.view
-        // Ask the last source first. A member that failed to write the last snapshot would cost a timeout each time.
+        // Try the member that supplied the previous snapshot first. Otherwise, a member that cannot write snapshots
+        // would cause a timeout each time.
         let proven = view.sources.filter { $0 == last?.server && !view.isBehind($0) }
         let patience = min(max(Self.patience.lowerBound, (last?.duration ?? .zero) * 2), Self.patience.upperBound)
         var reasons: [String] = []
@@ -137,13 +148,16 @@ extension ClusterFollower {
         }
     }
 
-    /// - Returns: how long it has waited.
+    /// Asks a member to write a snapshot, and waits for up to `patience`. A timeout is not an error.
+    ///
+    /// - Returns: the time spent waiting.
     private func takeSnapshot(at server: ServerPlace, patience: Duration) async throws -> Duration {
         let began = ContinuousClock.now
         do { try await client.takeSnapshot(of: server, timeout: patience) } catch let error as FlotillaError
             where error.code == .timeout
         {
-            // The member keeps writing. A snapshot that an earlier attempt asked for may be finished by now.
+            // Ignore the timeout. The member continues to write the snapshot, and a snapshot that an earlier attempt
+            // requested may be complete by now.
         }
         return .now - began
     }
@@ -156,7 +170,7 @@ extension ClusterFollower {
         try await limiters[server.id.node].withPermit {
             try Task.checkCancellation()
             let (snapshot, spool) = try await pull.run(including: goal)
-            // Another archiver may have been faster.
+            // `add` returns `nil` if another archiver has already stored this snapshot.
             guard let number = try await database.writing({ try $0.add(snapshot, spool) }) else { return }
             counters.update { $0.snapshots += 1 }
             newSnapshots.raise()

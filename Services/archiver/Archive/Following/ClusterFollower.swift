@@ -4,7 +4,7 @@ import Logging
 
 /// Keeps the archive of one cluster up to date.
 struct ClusterFollower: Sendable {
-    /// How long to wait before something that has failed is tried again. It doubles up to `pauseMax`.
+    /// The initial delay before a failed operation is retried. The delay doubles up to `pauseMax`.
     static let pause = Duration.seconds(1)
     static let pauseMax = Duration.seconds(60)
 
@@ -13,7 +13,7 @@ struct ClusterFollower: Sendable {
     let database: ArchiveDatabase
     let configuration: ArchiverConfiguration
     let counters: ArchiverCounters
-    /// For reading snapshots, and for reading logs that are behind.
+    /// Limits on concurrent reads per node: `limiters` for snapshots, and `logLimiters` for log backlogs.
     let limiters: KeyedSemaphores<NodeName>
     let logLimiters: KeyedSemaphores<NodeName>
     /// Signalled for each new snapshot in the archive.
@@ -21,7 +21,7 @@ struct ClusterFollower: Sendable {
     let logger: Logger
     var stateSizes = StateSizes()
 
-    /// Archives until it is cancelled, or the cluster is gone.
+    /// Archives the cluster's snapshots and log until the task is cancelled or the cluster no longer exists.
     func run() async throws {
         try await withThrowingTaskGroup(of: Void.self) { group in
             group.addTask { try await keepSnapshots() }

@@ -1,11 +1,11 @@
 import FlotillaWire
 
-/// The clusters that exist, according to the nodes' reports.
+/// Tracks which clusters exist, according to the nodes' cluster lists.
 ///
-/// If no node reports a cluster any more, it was deleted or its nodes are down. The archiver may forget only a deleted
-/// cluster. It must report that the others are not being archived.
+/// A cluster that no node lists has either been deleted, or its nodes are down. The archiver may stop tracking only a
+/// deleted cluster. For any other cluster, it must report that the cluster is not being archived.
 struct ClusterRegister {
-    /// How many surveys must miss a cluster, although its nodes answer, before it counts as deleted.
+    /// A cluster is considered deleted after its nodes have responded this many times without listing the cluster.
     static let missesMax = 60
 
     private struct Entry {
@@ -15,17 +15,17 @@ struct ClusterRegister {
 
     private var known: [ClusterID: Entry] = [:]
 
-    /// Whether the whole fleet, or a majority of the cluster's nodes, has answered without listing it. Such a cluster
-    /// is probably deleted.
+    /// Returns whether all nodes, or a majority of the cluster's nodes, have responded without listing the cluster.
+    /// Such a cluster has probably been deleted.
     func isMissed(_ cluster: ClusterID) -> Bool { known[cluster]?.misses != 0 }
 
-    /// Records the result of a survey.
+    /// Records the result of one poll of all nodes (a `FleetSurvey`).
     ///
     /// - Parameters:
     ///   - found: the clusters that the nodes have listed.
-    ///   - nodes: the nodes that have answered.
-    ///   - isComplete: whether all nodes of the fleet have answered.
-    /// - Returns: the clusters that count as deleted from now on.
+    ///   - nodes: the nodes that have responded.
+    ///   - isComplete: whether all nodes of the fleet have responded.
+    /// - Returns: the clusters that are newly considered deleted.
     mutating func update(_ found: [ClusterView], from nodes: Set<NodeName>, isComplete: Bool = false) -> [ClusterID] {
         for cluster in found { known[cluster.id] = Entry(nodes: cluster.nodes) }
         let identities = Set(found.map(\.id))

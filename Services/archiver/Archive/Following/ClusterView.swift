@@ -2,14 +2,14 @@ import FlotillaClient
 import FlotillaWire
 import Foundation
 
-/// What a running member says about itself.
+/// The Raft status that a running member reports.
 struct MemberReport: Sendable {
     var place: ServerPlace
     var term: Term
-    /// The last entry of its log, committed or not.
+    /// The last entry of the member's log, whether committed or not.
     var last: AppliedEntry
     var applied: LogIndex
-    /// The leader, if it knows one.
+    /// The leader that the member knows of, if any.
     var leader: ServerID?
     var hasVote = true
     /// How many voters the cluster has.
@@ -18,30 +18,35 @@ struct MemberReport: Sendable {
 
 /// Proof that, at `time`, a cluster had committed nothing after `entry`.
 struct LogMark: Equatable, Sendable {
-    /// The leader's last entry. Its commit index was no higher.
+    /// The last entry in the leader's log, which is an upper bound for the commit index.
     var entry: AppliedEntry
-    /// By the archiver's clock.
+    /// A time just before the nodes were queried, by the archiver's clock.
     var time: Date
 }
 
-/// A cluster as one survey has found it: how far its log goes, and which members to read from.
+/// The state of a cluster according to one poll of all nodes: where its log ends, and which members to read from.
 struct ClusterView: Sendable {
     let id: ClusterID
     let name: ClusterName
-    /// The nodes of all members, whether they have answered or not.
+    /// The nodes of all members, including nodes that have not responded.
     let nodes: [NodeName]
-    /// `nil` if no leader is confirmed by a majority.
+    /// The end of the leader's log at the time of the poll; `nil` if no leader is confirmed by a majority.
     let mark: LogMark?
-    /// The members that have answered, best source first: followers that keep up, then the busy leader, then the rest.
+    /// The members that have responded, in order of preference as a source of backups: up-to-date followers, then the
+    /// leader (which has the most load), then the other members.
     let sources: [ServerPlace]
-    /// The entry that a new snapshot must include. Without a leader it is the last one that a member has applied.
+    /// The entry that a new snapshot must include: the leader's last entry or, without a leader, the last entry that
+    /// any member has applied.
     let goal: AppliedEntry
-    /// The leader, and the followers that keep up.
+    /// The leader and the followers that are up to date.
     private let current: Set<ServerUID>
 
+    /// Creates the view from the status reports of the cluster's members.
+    ///
     /// - Parameters:
-    ///   - time: a time before any member was asked.
-    ///   - previous: the previous survey's mark. A follower keeps up if it has applied that entry.
+    ///   - time: a time before any member was queried.
+    ///   - previous: the end of the leader's log in the previous poll. A follower is up to date if it has applied that
+    ///     entry.
     init(_ cluster: ClusterPage.Cluster, reports: [MemberReport], at time: Date, previous: LogMark?) {
         (id, name, nodes) = (cluster.id, cluster.name, cluster.members.map(\.node))
         let leader = Self.confirmedLeader(among: reports)
@@ -57,15 +62,15 @@ struct ClusterView: Sendable {
         current = Set(first.map(\.uid))
     }
 
-    /// The same cluster, as if no node had reported on it.
+    /// A view of the same cluster in which no member has responded.
     var withoutReports: ClusterView {
         let members = nodes.map { ServerID(cluster: name, node: $0) }
         let row = ClusterPage.Cluster(id: id, name: name, machine: "", leader: nil, members: members)
         return ClusterView(row, reports: [], at: .now, previous: nil)
     }
 
-    /// A member that is cut off may still believe that it leads. It counts as the leader at the start of the survey
-    /// only if a majority knows no later term.
+    /// Returns the leader with the highest term, provided that a majority of the voters know of no later term. The
+    /// check is needed because a partitioned member may still believe that it is the leader.
     private static func confirmedLeader(among reports: [MemberReport]) -> MemberReport? {
         guard let leader = reports.filter({ $0.leader == $0.place.id }).max(by: { $0.term < $1.term }) else {
             return nil
@@ -73,18 +78,20 @@ struct ClusterView: Sendable {
         return reports.count { $0.hasVote && $0.term <= leader.term } * 2 > leader.voters ? leader : nil
     }
 
-    /// Whether a member has not answered, while another has.
+    /// Returns whether `server` has failed to respond while at least one other member has responded.
     func isSilent(_ server: ServerPlace) -> Bool { !sources.isEmpty && !sources.contains(server) }
 
-    /// Whether a member is silent or behind, while another is not.
+    /// Returns whether `server` is unresponsive or lagging while another member would be a better source.
     func isBehind(_ server: ServerPlace) -> Bool {
         isSilent(server) || !current.isEmpty && !current.contains(server.uid)
     }
 }
 
 extension AppliedEntry {
-    /// Whether a state through this entry includes `other`, or the entry that has replaced it.
+    /// Returns whether a state that was applied through this entry includes `other`, or the entry that has replaced
+    /// `other`.
     ///
-    /// The term matters for a cluster that has lost entries: its log is shorter than before, and has a later term.
+    /// The terms are compared too, because a cluster that has lost entries has a shorter log than before, with a later
+    /// term.
     func includes(_ other: AppliedEntry) -> Bool { index >= other.index && term >= other.term }
 }

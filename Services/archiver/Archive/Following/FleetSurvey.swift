@@ -4,28 +4,29 @@ import FlotillaWire
 import Foundation
 import NIOCore
 
-/// What all nodes say about all their servers at one moment.
+/// The result of a *survey*: one poll of all nodes for the status of all their members.
 ///
-/// The archiver finds clusters only this way, and never by name. So it can distinguish clusters with the same name, and
-/// a node that does not answer costs one timeout, however many clusters it has.
+/// The archiver discovers clusters only through surveys, and never looks them up by name. It can therefore distinguish
+/// clusters with the same name, and an unresponsive node costs one timeout regardless of how many clusters it hosts.
 struct FleetSurvey: Sendable {
     private static let timeout = Duration.seconds(5)
 
-    /// The clusters that have a member that runs, or can be started again.
+    /// The clusters that have at least one member that is running or can be restarted.
     var clusters: [ClusterView]
-    /// The nodes that have answered.
+    /// The nodes that have responded.
     var answered: Set<NodeName>
     var silent: [SilentNode]
-    /// The known clusters that are gone, and whose deletion a node confirms. Absence alone may be a loss.
+    /// The previously known clusters whose deletion a node has confirmed. A cluster that is merely absent is not
+    /// listed, because it may have been lost in a failure.
     var deleted: [ClusterID] = []
 
-    /// Queries the nodes for their clusters.
+    /// Queries all nodes for their clusters.
     ///
     /// - Parameters:
-    ///   - names: the clusters that matter; `nil` for all.
-    ///   - known: the clusters that were found before, and are not known to be deleted.
-    ///   - previous: returns the previous survey's mark for a cluster.
-    /// - Throws: `FlotillaError` if no node answers.
+    ///   - names: the names of the clusters to include; `nil` for all.
+    ///   - known: the clusters that earlier surveys found, and that are not known to be deleted.
+    ///   - previous: returns the end of a cluster's log according to the previous survey.
+    /// - Throws: `FlotillaError` if no node responds.
     static func conduct(
         with client: FlotillaClient, of names: Set<ClusterName>?, known: [ClusterView],
         previous: (ClusterID) -> LogMark?
@@ -43,7 +44,7 @@ struct FleetSurvey: Sendable {
             let reports =
                 list.servers[cluster.id, default: []].compactMap { MemberReport($0, among: nodes) }
                 + cluster.members.compactMap { olderReports[$0] }
-            // A cluster without voters is being restored, and has only a part of its data.
+            // Skip a cluster without voters, because it is being restored and has only part of its data.
             guard reports.isEmpty || reports.contains(where: { $0.voters > 0 }) else { return nil }
             let ordered = reports.sorted { $0.place.id < $1.place.id }
             return ClusterView(cluster, reports: ordered, at: time, previous: previous(cluster.id))
@@ -61,7 +62,7 @@ struct FleetSurvey: Sendable {
         let deadline = NIODeadline.now() + TimeAmount(timeout)
         return try await inParallel(absent) { view -> ClusterID? in
             for node in nodes where view.nodes.contains(node.name) {
-                // A node that fails now is asked again in the next survey.
+                // Ignore errors, because the node is asked again in the next poll.
                 let knows = try? await client.knowsDeletion(
                     of: view.id, named: view.name, at: node.address, by: deadline)
                 if knows == true { return view.id }
@@ -70,14 +71,15 @@ struct FleetSurvey: Sendable {
         }.compactMap { $0 }
     }
 
-    /// Nodes before release 0.3 list clusters only. Their overviews have the rest.
+    /// Fetches the status of members from the overviews of nodes that run a release before 0.3. The cluster lists of
+    /// such nodes do not include the status of members.
     private static func reports(
         ofOlderNodes addresses: [NodeAddress], _ client: FlotillaClient
     ) async -> [ServerID: MemberReport] {
         await withTaskGroup(of: [MemberReport].self) { group in
             for address in addresses {
                 group.addTask {
-                    // The members of a node that fails now count as silent.
+                    // If the request fails, the node's members are treated as unresponsive.
                     let servers = try? await client.overview(at: address, timeout: timeout).servers
                     return servers?.compactMap { MemberReport($0, at: address) } ?? []
                 }
@@ -90,9 +92,11 @@ struct FleetSurvey: Sendable {
 }
 
 extension MemberReport {
-    /// `nil` if the server is not a running member, or if its node is not in `nodes`.
+    /// Creates a report from a cluster list. Returns `nil` if the member is not running, or if its node is not in
+    /// `nodes`.
     fileprivate init?(_ server: ServerSummary, among nodes: [Hello.Node]) {
-        // The configuration may have an address from which the node has moved, and two nodes may have one name.
+        // Look up the node's current address, because the address in the configuration may be outdated. Prefer the node
+        // ID to the name, because two nodes may have the same name.
         let identity = server.configuration.member(server.uid)?.nodeID
         let node = nodes.first { $0.id == identity } ?? nodes.first { $0.name == server.node }
         guard let address = node?.address, ![.stopped, .lost, .removed].contains(server.state) else { return nil }
@@ -103,7 +107,7 @@ extension MemberReport {
             voters: server.configuration.voters.count)
     }
 
-    /// `nil` if the server is not a running member.
+    /// Creates a report from a node's overview. Returns `nil` if the member is not running.
     fileprivate init?(_ server: NodeOverview.Server, at address: NodeAddress) {
         guard !["stopped", "lost", "removed"].contains(server.state) else { return nil }
         func value(_ name: String) -> UInt64 { server.values.first { $0.name == name }?.value ?? 0 }

@@ -3,17 +3,18 @@ import FlotillaWire
 import Foundation
 import Synchronization
 
-/// What the tasks that archive one cluster share: the latest survey, and how far they have come.
+/// The state shared by the tasks that archive one cluster: the cluster's latest status, and the progress of the backup.
 final class FollowedCluster: Sendable {
     /// When the archive was last known to have everything that the cluster had committed.
     struct Freshness: Equatable {
-        /// In a snapshot, or in a log behind it that is too short for another.
+        /// When the archive last had all committed entries in a snapshot, or in a snapshot plus a log that was too
+        /// short to justify a new snapshot.
         var snapshot: Date
-        /// In a snapshot or in the log.
+        /// When the archive last had all committed entries, whether in a snapshot or in the log.
         var log: Date
     }
 
-    /// How far the log is read.
+    /// The progress of reading the cluster's log.
     struct LogReading {
         /// The last entry that has been read; `nil` before the first attempt.
         var last: LogIndex?
@@ -29,7 +30,7 @@ final class FollowedCluster: Sendable {
     private struct State {
         var view: ClusterView
         var freshness: Freshness
-        /// The oldest mark that the archive has not reached.
+        /// The oldest observed end of the leader's log that has not been archived yet.
         var unreached: LogMark?
         var reading = LogReading()
         var neededSnapshot: LogIndex?
@@ -38,12 +39,15 @@ final class FollowedCluster: Sendable {
 
     let id: ClusterID
     let name: ClusterName
-    /// Raised when a snapshot may be due, or the cluster is gone.
+    /// Wakes the snapshot task when a snapshot may be due, or when the cluster no longer exists.
     let wakeSignal = Signal()
     private let state: Mutex<State>
     private let retired = Atomic(false)
 
-    /// - Parameter archived: what an earlier run has archived. Ages count from that, so a restart does not reset them.
+    /// Creates the state for a cluster that the archiver starts to track.
+    ///
+    /// - Parameter archived: the end of the cluster's existing backup. The backup's age is measured from there, so
+    ///   restarting the archiver does not reset the age.
     init(_ view: ClusterView, archived: ArchivedEnd, now: Date = .now) {
         (id, name) = (view.id, view.name)
         let snapshot = min(now, archived.snapshotTime ?? now)
@@ -54,9 +58,10 @@ final class FollowedCluster: Sendable {
     var view: ClusterView { state.withLock { $0.view } }
     var freshness: Freshness { state.withLock { $0.freshness } }
 
-    /// Takes in a survey, and compares it with the archive.
+    /// Stores the cluster's latest status and updates the age of its backup. Also cancels requests to members that are
+    /// no longer suitable sources, and wakes the snapshot task if the cluster has changed.
     ///
-    /// - Returns: a new mark that the archive has reached, if there is one.
+    /// - Returns: an observed end of the leader's log that the archive has now reached, if there is one.
     func update(_ view: ClusterView, archived: ArchivedEnd) -> LogMark? {
         if archived.snapshot == nil { needSnapshot(from: .zero) }
         let (reached, givenUp) = state.withLock { state in
@@ -78,7 +83,8 @@ final class FollowedCluster: Sendable {
         return reached
     }
 
-    /// Notes that a survey did not find the cluster. No member is contacted until a survey finds it again.
+    /// Records that no node listed the cluster in the latest poll. No member is contacted until a node lists the
+    /// cluster again.
     func noteAbsence() { state.withLock { $0.view = $0.view.withoutReports } }
 
     // MARK: Snapshots
@@ -88,15 +94,17 @@ final class FollowedCluster: Sendable {
         state.withLock { $0.freshness.snapshot = max($0.freshness.snapshot, mark.time) }
     }
 
-    /// Notes that no snapshot is needed yet. The last one is as fresh as the log behind it.
+    /// Records that the next snapshot was postponed. The last snapshot is then considered as up to date as the archived
+    /// log that follows it.
     func noteDeferredSnapshot() {
         state.withLock { $0.freshness.snapshot = max($0.freshness.snapshot, $0.freshness.log) }
     }
 
-    /// The log can only go on after a snapshot that includes this entry.
+    /// The index that an archived snapshot must include before archiving of the log can continue; `nil` if no snapshot
+    /// has been requested.
     var neededSnapshot: LogIndex? { state.withLock { $0.neededSnapshot } }
 
-    /// Asks for a snapshot before the interval is over.
+    /// Requests a snapshot that includes `index`, without waiting for the regular snapshot interval.
     func needSnapshot(from index: LogIndex) {
         state.withLock { $0.neededSnapshot = max(index, $0.neededSnapshot ?? .zero) }
         wakeSignal.raise()
@@ -118,9 +126,11 @@ final class FollowedCluster: Sendable {
 
     // MARK: Members
 
-    /// Runs `body`, which talks to one member, and cancels it if `isGivenUp` holds for a later survey.
+    /// Runs `body`, which sends requests to `server`. Cancels `body` if `isGivenUp` returns `true` for a later status
+    /// of the cluster.
     ///
-    /// - Throws: what `body` throws, or `FlotillaError` with `unreachable` if the member was given up.
+    /// - Throws: any error from `body`, or `FlotillaError` with `unreachable` if `body` was cancelled because of the
+    ///   member's status.
     func use<Value: Sendable>(
         _ server: ServerPlace, until isGivenUp: @escaping @Sendable (ClusterView) -> Bool,
         _ body: @escaping @Sendable () async throws -> Value
@@ -144,7 +154,7 @@ final class FollowedCluster: Sendable {
         }
     }
 
-    /// Whether the cluster is gone.
+    /// Whether the cluster is considered deleted, so that its archiving tasks must stop.
     var isRetired: Bool { retired.load(ordering: .acquiring) }
 
     func retire() {

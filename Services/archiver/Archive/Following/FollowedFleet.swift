@@ -3,9 +3,11 @@ import FlotillaWire
 import Foundation
 import Logging
 
-/// The clusters that are archived. It compares each survey with the archive, and reports what is missing.
+/// Tracks all clusters that are being archived. Compares the result of each poll of the nodes with the archive, and
+/// reports missing or outdated backups.
 struct FollowedFleet {
-    /// For how many seconds a cluster may lack a confirmed leader before that is a failure. Elections are shorter.
+    /// How many seconds a cluster may lack a confirmed leader before a failure is counted. A normal election takes less
+    /// time.
     static let leaderPatience: TimeInterval = 60
 
     private let wanted: Set<ClusterName>?
@@ -13,7 +15,7 @@ struct FollowedFleet {
     private let counters: ArchiverCounters
     private let logger: Logger
     private var clusters: [ClusterID: FollowedCluster] = [:]
-    /// The clusters that only the archive knows: no survey has found them yet.
+    /// The clusters that the archive expects, but that no node has listed since this process started.
     private var unseen: Set<ClusterID> = []
     /// The nodes of each cluster that the archive expects.
     private var expected: [ClusterID: [NodeName]] = [:]
@@ -22,10 +24,13 @@ struct FollowedFleet {
     private var register = ClusterRegister()
     /// When each cluster last had a confirmed leader, or was first seen.
     private var confirmed: [ClusterID: Date] = [:]
-    /// What was wrong at the last survey. Each trouble is logged once.
+    /// The warnings from the last poll of the nodes, kept so that a persistent problem is logged only once.
     private var troubles: Set<String> = []
 
-    /// - Parameter wanted: the names of the clusters that must be there; `nil` if all are archived.
+    /// Creates a tracker that has no clusters yet.
+    ///
+    /// - Parameter wanted: the names of the clusters to archive, all of which must exist; `nil` to archive all
+    ///   clusters.
     init(wanted: Set<ClusterName>?, database: ArchiveDatabase, counters: ArchiverCounters, logger: Logger) {
         self.wanted = wanted
         self.database = database
@@ -38,11 +43,11 @@ struct FollowedFleet {
     /// The clusters that are not known to be deleted.
     var undeleted: [ClusterView] { clusters.values.filter { !deleted.contains($0.id) }.map(\.view) }
 
-    /// The mark that the last survey has found for a cluster.
+    /// Returns the end of the cluster's log according to the last poll of the nodes.
     func mark(of cluster: ClusterID) -> LogMark? { clusters[cluster]?.view.mark }
 
-    /// Expects the clusters of the last run until the nodes report that they are gone. So a cluster whose nodes are
-    /// down is not forgotten when the archiver restarts.
+    /// Loads the clusters that the archiver tracked before it was restarted. They stay tracked until their nodes stop
+    /// listing them, so that a cluster whose nodes are down is still reported as not being archived.
     mutating func expectArchived(now: Date = .now) async throws {
         let archived = try await database.reading { [wanted] database in
             try database.expectedClusters().filter { wanted?.contains($0.name) ?? true }.map {
@@ -64,10 +69,11 @@ struct FollowedFleet {
         clusters.values.filter { !register.isMissed($0.id) }.sorted { $0.id < $1.id }
     }
 
-    /// Takes in a survey, and records until when the archive covers each cluster.
+    /// Processes the result of a poll of the nodes, and records the time until which each cluster's backup is complete.
     ///
-    /// - Returns: the clusters that are new.
-    /// - Throws: if the archive can't be read, or its file is gone. No backup counts as fresh then.
+    /// - Returns: the newly discovered clusters.
+    /// - Throws: if the archive can't be read, or its file was deleted or replaced. No backup is marked as up to date
+    ///   in that case.
     mutating func update(with survey: FleetSurvey, now: Date = .now) async throws -> [FollowedCluster] {
         try database.checkFiles()
         let ends = try await database.reading { database in try survey.clusters.map { try database.end(of: $0.id) } }
@@ -137,7 +143,7 @@ struct FollowedFleet {
 
     /// Updates the metrics.
     ///
-    /// - Returns: a line for each thing that is wrong.
+    /// - Returns: one warning for each missing cluster, leaderless cluster and unresponsive node.
     private func publish(_ survey: FleetSurvey, now: Date) -> [String] {
         let present = present
         let missing = (wanted ?? []).subtracting(present.map(\.name)).sorted()

@@ -3,12 +3,12 @@ import FlotillaWire
 import Foundation
 import NIOCore
 
-/// Follows the committed log of one cluster and puts it into the archive, stretch by stretch.
+/// Streams the committed log entries of one cluster from a member, and writes them to the archive in chunks.
 struct LogArchiver {
-    /// How long entries are collected at most before they are written to the archive.
+    /// The maximum time for which entries are buffered before they are written to the archive.
     private static let gathering = Duration.seconds(2)
     private static let patience = Duration.seconds(20)
-    /// How many bytes all clusters together collect at most.
+    /// The maximum number of bytes of log entries that are buffered for all clusters together.
     private static let gatheredBytes = 32 << 20
 
     let client: FlotillaClient
@@ -16,28 +16,28 @@ struct LogArchiver {
     let cluster: ClusterName
     let id: ClusterID
     let level: Int
-    /// Limits how many clusters hold long answers of the server's node at a time.
+    /// Limits how many clusters read a backlog from the same node concurrently, because such responses are large.
     let catchingUp: AsyncSemaphore
-    /// How many clusters share the memory for collected entries.
+    /// Returns the number of clusters that share the `gatheredBytes` memory limit.
     let clusterCount: @Sendable () -> Int
 
-    /// How a run ended.
+    /// The reason why `run` stopped reading from a member.
     enum End: Equatable {
-        /// The server's log begins with this entry, so it no longer has the next entries to archive.
+        /// The member has compacted the next entries to archive. Its log now begins at the given index.
         case gap(before: LogIndex)
-        /// The server knows of no new commit for a while. Another member may know more.
+        /// The member has reported no newly committed entries for a while. Another member may have newer entries.
         case quiet
-        /// A request to the server has failed.
+        /// A request to the member has failed.
         case lost(FlotillaError)
     }
 
-    /// Archives one server's log until there is a gap, the log is idle or a request fails.
+    /// Archives one member's log until there is a gap, the log is idle or a request fails.
     ///
     /// - Parameters:
-    ///   - start: reading begins after this entry, or after the last archived one if that is later.
-    ///   - noteRead: called with the last entry that has been read.
+    ///   - start: reading begins after this index, or after the last archived entry if that is later.
+    ///   - noteRead: called with the index of the last entry that has been read.
     ///   - archived: called with the number of entries that were just archived.
-    /// - Throws: errors of the database, `ArchiveError` if the server sends invalid data, and `CancellationError`.
+    /// - Throws: errors of the database, `ArchiveError` if the member sends invalid data, and `CancellationError`.
     func run(
         from server: ServerPlace, after start: LogIndex, read noteRead: (LogIndex) -> Void, archived: (Int) -> Void
     ) async throws -> End {
@@ -58,18 +58,19 @@ struct LogArchiver {
         }
     }
 
-    /// What the next read may bring.
+    /// The state of the read loop, which determines how the next read is made.
     private enum Stage: Equatable {
         /// Nothing was read yet.
         case starting
-        /// The server has more entries, so the answer may be long.
+        /// The member may have more committed entries, so the next response may be large.
         case behind
-        /// All entries were read a moment ago, so the read waits for new ones.
+        /// The archiver has just caught up with the member, so the next read waits for new entries.
         case level
         case ended(End)
     }
 
-    /// Reads once, and archives what is due.
+    /// Reads one batch of entries, writes the buffered entries to the archive if they are due, and returns the next
+    /// stage.
     private func step(
         from server: ServerPlace, _ stage: Stage, _ gathered: inout Gathered, after start: LogIndex,
         _ archived: (Int) -> Void
@@ -94,8 +95,8 @@ struct LogArchiver {
                     .badSource, "the log of \(server.id): entry \(stretch.first) has come after \(gathered.last)")
             }
             if !gathered.isChecked {
-                // The server's log was shorter than the archived one. Now it has the last archived index, but
-                // perhaps with a different entry.
+                // The member did not have the last archived index at the first check. It has that index now, but
+                // possibly with a different term, so check again.
                 _ = try await checkHistory(at: server)
                 gathered.isChecked = true
             }
@@ -108,16 +109,18 @@ struct LogArchiver {
         }
         let limit = min(Zlib.pieceBytes, Self.gatheredBytes / max(1, clusterCount()))
         if gathered.isDue(limit: limit) { try await flush(&gathered, after: start, archived) }
-        // While a slow disk was waited for, the log may have grown a lot.
+        // If writing to the archive took more than a second, assume that a backlog has built up in the meantime.
         let hasMore = stretch != nil && gathered.last < read.committed || .now - readAt > .seconds(1)
         return hasMore ? .behind : .level
     }
 
-    /// Checks that the last archived entry has the same term on the server. It differs only if someone has forced one
-    /// member to go on alone. The server's later entries then belong to a different history.
+    /// Checks that the last archived entry has the same term in the member's log. The term differs only if an operator
+    /// has forced one member to continue alone (`server shrink`). The member's later entries then belong to a different
+    /// history.
     ///
-    /// - Parameter more: gets that entry's index, and the later entries that came with it.
-    /// - Returns: whether nothing is left to compare; `false` if the server does not have the entry.
+    /// - Parameter more: called with the index of the last archived entry, and with the later entries in the same
+    ///   response.
+    /// - Returns: whether the check is complete; `false` if the member does not have the entry.
     private func checkHistory(
         at server: ServerPlace, more: (LogIndex, LogRead) -> Void = { _, _ in }
     ) async throws -> Bool {
@@ -141,12 +144,12 @@ struct LogArchiver {
         )
     }
 
-    /// Entries that are not in the archive yet.
+    /// A buffer of entries that have been read but not yet written to the archive.
     private struct Gathered {
-        /// The last gathered entry, or the last archived one if none is gathered.
+        /// The index of the last buffered entry, or of the last archived entry if the buffer is empty.
         var last: LogIndex
         var bytes = ByteBuffer()
-        /// Whether the server's log is known to go on from the archived one.
+        /// Whether `checkHistory` has confirmed that the member's log continues the archived log.
         var isChecked: Bool
         private var began = ContinuousClock.now
 
@@ -161,7 +164,8 @@ struct LogArchiver {
             self.last = last
         }
 
-        /// How long to wait for more.
+        /// How long the next read may wait for new entries. If entries are buffered, the wait ends when they are due to
+        /// be written.
         var patience: Duration {
             bytes.readableBytes == 0 ? LogArchiver.patience : max(.zero, began + LogArchiver.gathering - .now)
         }
@@ -171,8 +175,8 @@ struct LogArchiver {
         }
     }
 
-    /// Writes the gathered entries to the archive. If another archiver was faster, they are dropped, and reading
-    /// continues after the last archived entry.
+    /// Writes the buffered entries to the archive. If another archiver has already stored some of them, the buffer is
+    /// dropped, and reading continues after the last archived entry.
     ///
     /// - Returns: `false` if the entries were dropped.
     @discardableResult

@@ -1,8 +1,9 @@
 import Foundation
 
-/// Which files SQLite has open for an archive.
+/// Remembers the device and inode numbers of an open archive's files, to detect that a file has been deleted or
+/// replaced.
 ///
-/// SQLite keeps writing to files that someone has removed or replaced. That data is lost when the process ends.
+/// SQLite keeps writing to such a file, and the data is lost when the process exits.
 struct OpenFiles: Sendable {
     private struct Identity: Equatable {
         var device: Int?
@@ -24,7 +25,7 @@ struct OpenFiles: Sendable {
         }
     }
 
-    /// Makes sure that the paths still lead to these files.
+    /// Checks that each path still refers to the file that was opened.
     ///
     /// - Throws: `ArchiveError` with `notFound`.
     func check() throws(ArchiveError) {

@@ -2,7 +2,7 @@ import Logging
 
 /// Shortens the default restore window while the archive uses more than half of the disk space available to it.
 ///
-/// The oldest history goes first, whichever cluster it belongs to. The snapshots that `Retention.count` requires are
+/// The oldest history is deleted first, regardless of its cluster. The snapshots that `Retention.count` requires are
 /// never removed, so the archive can still exceed the limit.
 struct SizeLimit {
     let database: ArchiveDatabase

@@ -4,12 +4,13 @@ import Foundation
 import Logging
 import ServiceLifecycle
 
-/// Runs the operator's command to copy the newest backups off this machine.
+/// Runs the operator's copy command to upload new backups to off-site storage.
 ///
-/// A snapshot is copied as soon as it is archived. While the next one is deferred, the new log is copied in each interval.
-/// After a start the newest snapshot of each running cluster is copied once more, since the command may be a new one.
+/// A snapshot is copied as soon as it is archived. While a cluster's next snapshot is postponed, its new log entries
+/// are copied once per interval. After the archiver starts, the newest snapshot of each running cluster is copied
+/// again, because the command may have changed.
 actor SnapshotCopier: Service {
-    /// How often it looks for snapshots that another archiver has added.
+    /// How often to check for copies that are due without a signal, such as snapshots that another archiver has added.
     private static let lookAround = Duration.seconds(5)
     private static let pauseMax = Duration.seconds(60)
 
@@ -20,17 +21,19 @@ actor SnapshotCopier: Service {
     private let counters: ArchiverCounters
     private let newSnapshots: Signal
     private let logger: Logger
-    /// The snapshot that this process has copied last, by the identity of its cluster.
+    /// The number of the last snapshot that this process has copied, by cluster ID.
     private var copied: [String: Int64] = [:]
-    /// When each cluster began to wait for a copy.
+    /// The time since which each cluster's pending copy has been due, by cluster ID.
     private var waiting: [String: Date] = [:]
-    /// When the last attempt for a cluster has failed.
+    /// The time of each cluster's last failed copy attempt, by cluster ID. A successful copy removes the entry.
     private var failed: [String: Date] = [:]
 
+    /// Creates the service.
+    ///
     /// - Parameters:
-    ///   - command: what the shell runs for each copy.
-    ///   - path: where the archive is.
-    ///   - logInterval: how long entries wait for their copy at most; `nil` for no copies of logs.
+    ///   - command: the shell command to run for each copy.
+    ///   - path: the path of the archive file.
+    ///   - logInterval: the maximum time before archived log entries are copied; `nil` to make no log copies.
     ///   - newSnapshots: signalled when a snapshot has been archived.
     init(
         _ command: String, of database: ArchiveDatabase, at path: String, logInterval: Duration? = nil,
@@ -45,7 +48,7 @@ actor SnapshotCopier: Service {
         self.logger = logger
     }
 
-    /// Copies until it is told to stop.
+    /// Makes off-site copies until graceful shutdown or cancellation.
     func run() async throws {
         try await cancelWhenGracefulShutdown {
             do { try await self.work() } catch is CancellationError {}
@@ -75,7 +78,8 @@ actor SnapshotCopier: Service {
     ///
     /// - Throws: at the first failure. The next call tries the other clusters first.
     func copyNewest(now: Date = .now) async throws {
-        // If another archiver holds the directory, it makes the copies. This one takes over when that one stops.
+        // If another archiver has locked the staging directory, that archiver makes the copies. This archiver takes
+        // over when the lock is released.
         guard let directory = try CopyDirectory(beside: path) else { return setWaiting([:]) }
         let running = Set(counters.now.clusters.filter { !$0.view.sources.isEmpty }.map(\.id.description))
         let due = try await database.reading { try $0.copyStates() }.compactMap {
@@ -91,7 +95,7 @@ actor SnapshotCopier: Service {
         }
     }
 
-    /// A cluster that waits for a copy.
+    /// An off-site copy that is due for one cluster.
     private struct Need {
         var cluster: String
         var since: Date
@@ -105,7 +109,8 @@ actor SnapshotCopier: Service {
         if lacksSnapshot || state.isDeletionCopied == false {
             return Need(cluster: state.clusterID, since: state.uncopiedAt.map(date) ?? now)
         }
-        // A little early, since entries wait for the archive and for this check too.
+        // Make the log copy due after 90% of the interval, to allow for the delays before entries are archived and
+        // before this check runs.
         guard let logInterval, let due = state.uncopiedLogAt.map({ date($0) + logInterval / .seconds(1) * 0.9 }),
             due <= now
         else { return nil }
@@ -117,7 +122,7 @@ actor SnapshotCopier: Service {
         counters.update { $0.copyWaitsSince = clusters.values.min() }
     }
 
-    /// Makes a copy, and has the command take it away.
+    /// Writes a copy to `file`, runs the copy command to upload the file, and records the success.
     private func copy(_ need: Need, to file: String) async throws {
         let copy = try await makeCopy(need, to: file)
         let status = try await command.run(with: [
@@ -134,7 +139,7 @@ actor SnapshotCopier: Service {
     }
 
     private func makeCopy(_ need: Need, to file: String) async throws -> ArchiveCopy {
-        // A read-only view, so that pruning can't remove anything while it is copied.
+        // Open a read-only view of the archive, so that pruning can't remove data while the data is being copied.
         let source = try await database.reading { [path] _ in try ArchiveDatabase(path: path, for: .reading) }
         defer { try? source.close() }
         let copy = try await source.reading { try $0.nextCopy(of: need.cluster, isOfLog: need.isOfLog) }

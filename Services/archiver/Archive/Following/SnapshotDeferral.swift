@@ -2,30 +2,34 @@ import FlotillaWire
 import Foundation
 import GRDB
 
-/// When the archived log does in place of a new snapshot, so that a backup costs what has changed.
+/// Decides whether a cluster's next snapshot can be postponed because the archived log is sufficient. This keeps the
+/// cost of a backup proportional to the amount of change.
 ///
-/// A snapshot is due once the log is as large as the last one. So snapshots never cost more than the log, and a restore
-/// reads at most twice the state.
+/// A snapshot is due once the log is as large as the last snapshot. Snapshots therefore never cost more than the log,
+/// and a restore reads at most twice the size of the state.
 struct SnapshotDeferral {
-    /// Snapshots up to this size are never deferred. They cost little, and each of their copies is complete.
+    /// Snapshots up to this size are never postponed. They are cheap, and each of their off-site copies is a complete
+    /// backup.
     static let smallBytes: Int64 = 1 << 20
-    /// About what a stretch costs beside its entries.
+    /// The approximate storage overhead of a log chunk, in addition to its entries.
     private static let stretchBytes: Int64 = 256
 
-    /// A cluster's newest snapshot, and the archived log after it.
+    /// The sizes of a cluster's newest snapshot and of the archived log after that snapshot.
     struct Backlog: Decodable, Sendable, FetchableRecord {
         var snapshotBytes: Int64
-        /// In milliseconds since 1970.
+        /// When the snapshot was archived, in milliseconds since 1970.
         var archivedAt: Int64
         var logBytes: Int64
         var stretches: Int64
         var hasGap: Bool
     }
 
-    /// A cluster that has changed gets a snapshot once its last one is this old.
+    /// The age, in seconds, at which a cluster's last snapshot is replaced if the cluster has changed at all.
     private let longest: TimeInterval
 
-    /// - Parameter keepDays: only a newer snapshot lets old data go, so that must come soon enough.
+    /// Creates a policy that postpones a snapshot for at most one day, or for a tenth of `keepDays` if that is shorter.
+    ///
+    /// - Parameter keepDays: the age limit of the archive. Old data can be pruned only after a newer snapshot exists.
     init(keepDays: Double?) { longest = min(1, (keepDays ?? .infinity) / 10) * 86_400 }
 
     func allows(_ backlog: Backlog, now: Date = .now) -> Bool {
@@ -36,7 +40,8 @@ struct SnapshotDeferral {
 }
 
 extension ArchiveDatabase {
-    /// - Returns: `nil` if the cluster has no snapshot.
+    /// Returns the sizes of the cluster's newest snapshot and of the archived log after it, or `nil` if the cluster has
+    /// no snapshot.
     func backlog(of cluster: ClusterID) throws -> SnapshotDeferral.Backlog? {
         try reader.read { db in
             try SnapshotDeferral.Backlog.fetchOne(

@@ -5,10 +5,10 @@ import Foundation
 import Logging
 import NIOCore
 
-/// Reads one snapshot from a server part by part, verifies it, and writes it compressed to a temporary file. Only a few
-/// parts are in memory at a time, however large the snapshot is.
+/// Downloads one snapshot from a member in parts, verifies it, and writes it compressed to a temporary file. Only a few
+/// parts are in memory at a time, regardless of the snapshot's size.
 struct SnapshotPull {
-    /// How long to retry a part before giving up on the server.
+    /// How long to retry the download of one part before giving up on the member.
     private static let patience = Duration.seconds(30)
 
     let client: FlotillaClient
@@ -17,11 +17,11 @@ struct SnapshotPull {
     let level: Int
     let spoolDirectory: String
 
-    /// Reads the newest snapshot of the server.
+    /// Downloads the member's newest snapshot.
     ///
-    /// - Parameter goal: an entry that it must include.
-    /// - Throws: `FlotillaError`, also if the server has no such snapshot, and `ArchiveError` with `damaged` if the
-    ///   data is invalid.
+    /// - Parameter goal: an entry that the snapshot must include.
+    /// - Throws: `FlotillaError` if a request fails or the member has no such snapshot, and `ArchiveError` with
+    ///   `damaged` if the data is invalid.
     func run(including goal: AppliedEntry) async throws -> (ArchivedSnapshot, ChunkSpool) {
         let began = ContinuousClock.now
         let first = try await part(nil, at: .file(offset: 0))
@@ -111,7 +111,7 @@ struct SnapshotPull {
         return (bytes, more)
     }
 
-    /// The index of the last of some encoded entries, which are verified elsewhere.
+    /// Returns the index of the last encoded entry in `bytes`, or zero if `bytes` is empty.
     private static func lastEntry(of bytes: ByteBuffer) throws -> LogIndex {
         var rest = bytes
         var last = LogIndex.zero
@@ -119,14 +119,15 @@ struct SnapshotPull {
         return last
     }
 
-    /// Reads a part, and retries after temporary errors, for example while a connection or a node comes back.
+    /// Reads one part of the snapshot. Retries after temporary errors, for example while the client reconnects or the
+    /// node restarts.
     private func part(_ name: SnapshotName?, at position: SnapshotPosition) async throws -> SnapshotRead {
         let giveUp = ContinuousClock.now + Self.patience
         while true {
             do {
                 return try await client.readSnapshot(name, at: position, of: server, timeout: .seconds(10))
             } catch let error as FlotillaError where error.isOutage && ContinuousClock.now < giveUp {
-                // A back-off: there is no event to wait for.
+                // Pause before retrying, because no event signals that the member is available again.
                 try await Task.sleep(for: .milliseconds(100))
             }
         }

@@ -1,12 +1,15 @@
 import FlotillaClient
 import FlotillaWire
 
-/// The sizes of members' states. A node reports all of its members at once, so the clusters share each response.
+/// A cache of the state sizes of members. A node reports all of its members in one response, so all clusters share that
+/// response.
 actor StateSizes {
     private typealias Request = (sent: ContinuousClock.Instant, sizes: Task<[ServerUID: UInt64], Never>)
 
     private var requests: [NodeAddress: Request] = [:]
 
+    /// Returns the size of the member's state, using a cached response if that is younger than `maxAge`.
+    ///
     /// - Returns: `nil` if the member's node does not respond, or does not report the size.
     func bytes(of member: ServerPlace, maxAge: Duration, client: FlotillaClient) async -> Int64? {
         requests = requests.filter { .now - $0.value.sent < maxAge }
@@ -16,7 +19,7 @@ actor StateSizes {
     }
 
     private static func sizes(at address: NodeAddress, _ client: FlotillaClient) async -> [ServerUID: UInt64] {
-        // The survey reports nodes that do not respond, and the cluster's next check asks again.
+        // Ignore errors: `FleetSurvey` reports unresponsive nodes, and the cluster's next check repeats the request.
         let members = (try? await client.overview(at: address, timeout: .seconds(5)).servers) ?? []
         return members.reduce(into: [:]) { sizes, member in
             sizes[member.uid] = member.values.first { $0.name == "live_bytes" }?.value

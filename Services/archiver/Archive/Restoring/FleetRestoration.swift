@@ -3,15 +3,17 @@ import FlotillaCommandLine
 import FlotillaMachines
 import FlotillaWire
 
-/// Restores all living clusters of an archive under their names, several at once.
+/// Implements `restore --all`: restores every cluster that was not deleted under its original name, several clusters in
+/// parallel.
 ///
-/// It keeps no record of its own. A second run sees on the nodes what the first has done, and does the rest.
+/// No progress is recorded. A repeated run infers from the nodes which clusters are already restored, and completes the
+/// rest.
 struct FleetRestoration: Sendable {
-    /// How many clusters are restored at a time. Each holds a few MiB.
+    /// The maximum number of clusters that are restored concurrently. Each restore holds a few MiB of memory.
     private static let atOnce = 16
     private static let patience = Duration.seconds(60)
 
-    /// What has become of a name.
+    /// The result of the restore for one cluster name.
     struct Outcome: Encodable, Sendable {
         enum Result: String, Encodable, CaseIterable {
             case restored
@@ -22,42 +24,45 @@ struct FleetRestoration: Sendable {
 
         var cluster: String
         var result: Result
-        /// The identity of the archived cluster.
+        /// The ID of the archived cluster.
         var archivedID: String?
-        /// The last entry of that cluster that was restored, and the leader's clock in it.
+        /// The index and timestamp of the last restored log entry.
         var index: UInt64?
         var time: String?
         var members: [String]?
-        /// Why it was not restored, or what it lacks.
+        /// Why the cluster was not restored, or how the restored cluster differs from the original.
         var note: String?
 
         fileprivate mutating func add(note text: String) { note = note.map { "\($0); \(text)" } ?? text }
     }
 
-    /// The fleet before the first cluster is restored.
+    /// The state of the fleet before the first cluster is restored.
     private struct Fleet {
         let list: FlotillaClient.ClusterList
         let site: RestoreSite
-        /// Empty without `--replace`.
+        /// The state machines and free capacity of each node. Queried only with `--replace`, and otherwise empty.
         let capabilities: NodeCapabilities
     }
 
     let client: FlotillaClient
     let backups: any Backups
-    /// The moment to restore, in nanoseconds since 1970; `nil` for the latest state.
+    /// The point in time to restore, in nanoseconds since 1970; `nil` for the latest state.
     let moment: UInt64?
     let raisesRevision: Bool
-    /// Whether clusters that prevent a restore are deleted.
+    /// Whether an existing cluster that has the name of a cluster to restore may be deleted (`--replace`).
     let replaces: Bool
-    /// Reports long waits.
+    /// Prints a progress message, for example during a long wait.
     let report: @Sendable (String) -> Void
 
+    /// Restores the clusters. The failure of one cluster is reported in its outcome, and does not stop the other
+    /// restores.
+    ///
     /// - Parameters:
     ///   - names: the clusters to restore; `nil` for all.
-    ///   - nodes: the nodes that get members; `nil` for all of the fleet.
-    ///   - finished: gets each outcome at once, and the number of all.
-    /// - Returns: the outcomes, in order of the names.
-    /// - Throws: only before anything is changed.
+    ///   - nodes: the nodes on which to place members; `nil` for all active nodes.
+    ///   - finished: called as each cluster finishes, with its outcome and the total number of clusters.
+    /// - Returns: the outcomes, sorted by cluster name.
+    /// - Throws: only before anything has been changed.
     func run(
         _ names: Set<ClusterName>?, on nodes: [NodeName]?, finished: @escaping @Sendable (Outcome, Int) -> Void
     ) async throws -> [Outcome] {
@@ -82,7 +87,8 @@ struct FleetRestoration: Sendable {
                     replaces: replaces, isNamed: names != nil)
                 try await carryOut(choice, for: name, archived, fleet, &outcome)
             } catch {
-                // The advice of a failure is for single restores. Here the same command goes on.
+                // Drop the advice in a `RestoreFailure`, which applies to single restores. With `--all`, repeating the
+                // command resumes the restore.
                 let cause = (error as? RestoreFailure)?.cause ?? error
                 let advice = cause is ArchiveError ? ". `restore --from \(name)` can restore an earlier state" : ""
                 (outcome.result, outcome.note) = (.failed, "\(cause)\(advice)")
@@ -92,7 +98,8 @@ struct FleetRestoration: Sendable {
         }
     }
 
-    /// A silent node may have clusters that need no restore, or come back for those that lack its members.
+    /// Returns the nodes that can host restored members. Throws if any node is unreachable, because that node may host
+    /// clusters that need no restore, or may return after clusters were restored without it.
     private func activeNodes(in list: FlotillaClient.ClusterList) async throws -> [NodeName] {
         guard list.silent.isEmpty else {
             let silent = list.silent.map { $0.name?.description ?? $0.address.description }.joined(separator: ", ")
@@ -108,7 +115,9 @@ struct FleetRestoration: Sendable {
         return active
     }
 
-    /// The backup lacks the deletion of a wrong attempt if the archiver was stopped, or the copies were downloaded earlier.
+    /// Describes the archived clusters that have one name. If several of them appear undeleted, asks the nodes which
+    /// were deleted: the backup misses the deletion of a mistaken restore if the archiver was stopped at the time, or
+    /// if the copies were downloaded earlier.
     private func clusters(
         of snapshots: [ArchivedSnapshot], named name: ClusterName, _ site: RestoreSite
     ) async throws -> [RestoreChoice.Archived] {
@@ -170,7 +179,9 @@ struct FleetRestoration: Sendable {
         return (source, verified, old)
     }
 
-    /// - Parameter freeName: called after the backup has been verified.
+    /// Verifies the backup of one cluster, restores the cluster, and adds its members.
+    ///
+    /// - Parameter freeName: deletes any existing cluster with the name. Called after the backup has been verified.
     private func restore(
         _ name: ClusterName, from id: ClusterID, among archived: [RestoreChoice.Archived], _ site: RestoreSite,
         _ outcome: inout Outcome, freeName: (RestoreNeeds, [NodeName]) async throws -> Void
@@ -194,9 +205,10 @@ struct FleetRestoration: Sendable {
         outcome.result = .restored
     }
 
-    // MARK: What an earlier run has left
+    // MARK: Resuming an interrupted restore
 
-    /// Fails at once if a cluster lacks its leader because of a node that is not used any more.
+    /// Throws if the cluster has no leader and one of its voters is on a node that this restore does not use, so that
+    /// the restore does not wait for an election.
     private func checkLeader(of name: ClusterName, _ servers: [ServerSummary], _ site: RestoreSite) throws {
         guard !servers.contains(where: { $0.state == .leading }),
             let absent = servers.flatMap(\.configuration.voters).first(where: { !site.has($0.id.node) })
@@ -219,11 +231,13 @@ struct FleetRestoration: Sendable {
         let configuration = try await cluster.members(timeout: Self.patience).configuration
         let voters = configuration.voters.map(\.id.node)
         outcome.members = voters.map(\.description).sorted()
-        // That is the last step of a restore, and the fleet does the rest.
+        // Marking the cluster as managed is the last step of a restore. If that step is done, healing adds any missing
+        // members.
         guard !configuration.isManaged else { return }
         let old: ClusterConfiguration
         do { old = try await verify(name, id).old } catch let error as ArchiveError {
-            // An operator may have restored it by itself, up to the damage.
+            // An unusable backup is not a failure here, because an operator may have restored the cluster individually,
+            // to a point before the corruption.
             outcome.note = "its size can't be checked: \(error)"
             return
         }
@@ -239,13 +253,14 @@ struct FleetRestoration: Sendable {
         try await complete(name, on: nodes, voters: voters.count, as: old, site, &outcome)
     }
 
-    /// Raises the revision of a tree that was restored without `--raise`.
+    /// Advances the revision of a tree that an earlier run restored without `--raise`.
     private func raiseIfMissed(_ name: ClusterName, from id: ClusterID, _ outcome: inout Outcome) async throws {
         guard let last = try backups.snapshots(ofOne: name.description, identity: id.description).last,
             last.machine == Tree.registryName
         else { return }
         let tree = client.cluster(name, of: Tree.self)
-        // A raised revision is the time of its restore, in microseconds.
+        // `--raise` sets the revision to the time of the restore in microseconds, so a revision below the snapshot's
+        // timestamp has not been advanced yet.
         guard try await tree.query(.revision, timeout: Self.patience).revision < last.time / 1_000 else { return }
         let raised = try await tree.process(.raiseRevision(Int64(clamping: Restoration.floor)), timeout: Self.patience)
         if case .refused(let refusal) = raised.reply.outcome { throw FlotillaError(refusal) }
@@ -254,9 +269,10 @@ struct FleetRestoration: Sendable {
 
     // MARK: Members
 
-    /// Gives a cluster that leads its other voters, and has the fleet manage it if the old one was managed.
+    /// Adds the remaining voters to a restored cluster that has a leader. Makes the cluster managed if the original
+    /// cluster was managed.
     ///
-    /// - Parameter voters: how many of the nodes, from the first on, have a voter already.
+    /// - Parameter voters: how many nodes at the start of `nodes` already host a voter.
     private func complete(
         _ name: ClusterName, on nodes: [NodeName], voters: Int, as old: ClusterConfiguration, _ site: RestoreSite,
         _ outcome: inout Outcome

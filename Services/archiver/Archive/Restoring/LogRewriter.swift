@@ -1,24 +1,28 @@
 import FlotillaWire
 import NIOCore
 
-/// Adapts the entries of an archived log to a new cluster. A membership change becomes a noop, since the new cluster
-/// has other members. The entry that ended the old cluster is dropped, with all entries after it.
+/// Adapts the entries of an archived log to a new cluster. Membership changes are replaced by no-op entries, because
+/// the new cluster has different members. The entry that deleted the original cluster is dropped, together with all
+/// later entries.
 struct LogRewriter {
     private let target: RestoreTarget
-    /// The machine version in effect.
+    /// The state machine version in effect at `last`.
     private(set) var version: MachineVersion
-    /// The last entry that was returned; at first, the snapshot's last entry.
+    /// The last entry that this rewriter has returned. Initially the last entry that the snapshot includes.
     private(set) var last: (index: LogIndex, term: Term, time: UInt64)
-    /// Whether the target or the end of the old cluster has been reached.
+    /// Whether the rewriter has reached the restore target or the entry that deleted the original cluster.
     private(set) var isAtEnd = false
-    /// The old cluster's last change of members among the returned entries.
+    /// The original cluster's configuration from the last membership change that was rewritten; `nil` if there was
+    /// none.
     private(set) var configuration: ClusterConfiguration?
-    /// How many of the returned entries are not from the old log.
+    /// The number of no-op entries that were appended after the archived entries.
     private var added: UInt64 = 0
 
+    /// Creates a rewriter for the log that follows a snapshot.
+    ///
     /// - Parameters:
-    ///   - last: the last entry of the snapshot that the log follows.
-    ///   - version: the machine version in effect at that entry.
+    ///   - last: the last entry that the snapshot includes.
+    ///   - version: the state machine version in effect at that entry.
     init(after last: (index: LogIndex, term: Term, time: UInt64), version: MachineVersion, to target: RestoreTarget) {
         self.last = last
         self.version = version
@@ -32,7 +36,8 @@ struct LogRewriter {
         var rest = entries
         var written = ByteBuffer()
         while !isAtEnd, let (header, bytes) = try EntryReading.next(&rest, "the archived log") {
-            // The cluster may have lost an entry that its snapshot includes, and have another one in its place.
+            // The log and the snapshot must agree on the term of the snapshot's last entry. They differ if the cluster
+            // lost committed entries and wrote new entries at the same indexes.
             guard header.index != last.index || header.term == last.term else {
                 throw ArchiveError(
                     .different,
@@ -55,7 +60,8 @@ struct LogRewriter {
                 var body = bytes
                 body.moveReaderIndex(forwardBy: EntryHeader.byteCount)
                 var reader = WireReader(body)
-                // One of a later release may be unreadable. The state does not depend on it.
+                // Ignore a configuration that cannot be decoded, as may happen if a later release wrote it. The
+                // restored state does not depend on the configuration.
                 configuration = (try? ClusterConfiguration(whole: &reader)) ?? configuration
                 written.writeEntry(.noop, noopBody, at: last.index, last.term, time: last.time)
             case .noop:
@@ -77,9 +83,10 @@ struct LogRewriter {
         return body
     }
 
-    /// Returns a new noop entry that follows `last`.
+    /// Returns a new no-op entry that follows `last`.
     ///
-    /// - Parameter floor: what the machine raises its numbers to.
+    /// - Parameter floor: the value to which the state machine must advance its counters, such as revisions, fencing
+    ///   tokens and job IDs.
     mutating func noop(floor: UInt64? = nil) -> ByteBuffer {
         let place = (index: last.index.next, term: last.term, time: last.time)
         var entry = ByteBuffer()
@@ -91,12 +98,12 @@ struct LogRewriter {
         return entry
     }
 
-    /// The last entry of the old log that the new cluster gets.
+    /// The index of the last entry of the original log that is restored.
     var lastOfOld: LogIndex { LogIndex(last.index.rawValue - added) }
 
-    /// The entry that ends a restoration: it gives the new cluster's only member a vote.
+    /// Returns the final entry of a restore: a configuration entry that makes `member` the new cluster's only voter.
     ///
-    /// - Parameter intent: `nil` unless the fleet has format level 2.
+    /// - Parameter intent: the cluster's configured size; `nil` unless the fleet has format level 2.
     func ending(with member: Member, intent: Intent? = nil) -> ByteBuffer {
         var body = ByteBuffer()
         var configuration = ClusterConfiguration(members: [member])

@@ -1,6 +1,6 @@
 import FlotillaWire
 
-/// The archived clusters that have had one name, as of the restore point.
+/// The archived clusters that have used the same name, as of the restore point.
 struct NameHistory {
     typealias Archived = RestoreChoice.Archived
 
@@ -8,23 +8,29 @@ struct NameHistory {
 
     /// The clusters that were created at or before the restore point.
     let begun: [Archived]
-    /// The time of the first snapshot of any later cluster.
+    /// The earliest start time of any cluster that was created after the restore point; `nil` if there is no such
+    /// cluster.
     let nextBeginning: Int64?
-    /// The clusters that were not deleted, and do not continue in a restored cluster that was not deleted.
+    /// The candidates for a restore: the clusters that were not deleted, except those from which another undeleted
+    /// cluster was restored.
     private(set) var living: [Archived] = []
 
-    /// - Parameter moment: `nil` for the latest state.
+    /// Determines which of the archived clusters existed at `moment`.
+    ///
+    /// - Parameter moment: the restore point in nanoseconds since 1970; `nil` for the latest state.
     init(_ archived: [Archived], at moment: Int64?) {
         func beginning(of cluster: Archived) -> Int64 {
             guard archived.contains(where: { cluster.id.isRestored(from: $0.id) }) else { return cluster.begins }
-            // The first snapshot of a restored cluster may have the time of its source, at which it did not exist.
+            // The first snapshot of a restored cluster may carry a timestamp from the original cluster, at which the
+            // restored cluster did not exist yet. Use the time of archiving as a lower bound.
             return max(cluster.begins, cluster.archivedAt)
         }
         let time = moment ?? .max
         begun = archived.filter { beginning(of: $0) <= time }
         nextBeginning = archived.map(beginning).filter { $0 > time }.min()
         var undeleted = begun.filter { $0.deletedAt.map { $0 > time } ?? true }
-        // The nodes only decide between namesakes. A backup from before a deletion can still undo that deletion.
+        // Use deletions that only the nodes know of to choose between clusters with the same name, but never to exclude
+        // all of them. A backup from before a deletion can therefore still undo that deletion.
         if moment == nil, !undeleted.allSatisfy(\.isDeletedOnNodes) { undeleted.removeAll(where: \.isDeletedOnNodes) }
         living = undeleted.filter { !descendants(of: $0).contains(where: undeleted.contains) }
     }
@@ -40,10 +46,12 @@ struct NameHistory {
         return Array(found.dropFirst())
     }
 
-    /// Whether a cluster has run for so long after `source` that it is unlikely to be the result of a wrong attempt.
+    /// Returns whether the cluster `id` has run for more than a week in place of `source`, which makes it unlikely to
+    /// be the result of a mistaken restore.
     func hasSuperseded(_ id: ClusterID, _ source: Archived) -> Bool {
         guard let cluster = living.first(where: { $0.id == id }) else { return false }
-        // The cluster's first snapshots may have been pruned.
+        // Also consider the last time at which `source` was seen running, because the newer cluster's first snapshots
+        // may have been pruned.
         let since = min(cluster.archivedAt, source.coveredUntil ?? .max)
         return max(cluster.lastArchivedAt, cluster.coveredUntil ?? 0) &- since > Self.week
     }

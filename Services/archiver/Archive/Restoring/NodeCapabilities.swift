@@ -3,7 +3,7 @@ import FlotillaFleet
 import FlotillaWire
 import NIOCore
 
-/// What a backup requires of each node that gets a member.
+/// The state machine, memory and disk space that a node needs to host a member of a restored cluster.
 struct RestoreNeeds {
     var machine: String
     /// The version of the state machine at the restore point.
@@ -14,8 +14,8 @@ struct RestoreNeeds {
     var diskBytes: UInt64
 }
 
-/// Predicts whether nodes will accept a backup. The nodes check only when the name is free, which is too late for
-/// `--replace`.
+/// Predicts whether nodes will accept a restored cluster. The nodes make their own checks only after the cluster's name
+/// is free, and by then `--replace` has already deleted the existing cluster.
 struct NodeCapabilities: Sendable {
     struct Node: Sendable {
         var overview: NodeOverview
@@ -25,7 +25,9 @@ struct NodeCapabilities: Sendable {
 
     let nodes: [NodeName: Node]
 
-    /// - Parameter replaced: the cluster whose memory and disk space become available.
+    /// Checks that each of the named nodes can host a member with the given needs.
+    ///
+    /// - Parameter replaced: the cluster that will be deleted, whose memory and disk space are considered available.
     /// - Throws: `FlotillaError` with `refused`.
     func check(_ needs: RestoreNeeds, on names: [NodeName], replacing replaced: ClusterName) throws {
         for name in names {
@@ -56,8 +58,9 @@ extension NodeCapabilities {
         self.init(nodes: nodes)
     }
 
-    /// Deleting a cluster requires fewer permissions than restoring it. A node checks permissions before arguments, so
-    /// a request without IDs tests the permission and creates nothing.
+    /// Checks that the client may restore clusters, which requires more permissions than deleting a cluster. A node
+    /// checks permissions before arguments, so a request with invalid IDs tests the permission without creating
+    /// anything.
     private static func checkPermission(of client: FlotillaClient, at address: NodeAddress) async throws {
         let request = ArchiveRequest.RestoreServer(
             cluster: .none, name: try ClusterName("permission-check"), uid: .none, machine: "kv",
@@ -72,7 +75,8 @@ extension NodeCapabilities {
 
 extension NodeCapabilities.Node {
     fileprivate func obstacle(to needs: RestoreNeeds, replacing replaced: ClusterName) -> Eligibility.Obstacle? {
-        // Eligibility accepts an empty list as unknown, which is not enough to justify a deletion.
+        // `Eligibility` treats an empty list of state machines as unknown and accepts the node. Reject the node here,
+        // because a cluster must not be deleted on a guess.
         guard !machines.isEmpty else { return .lacksMachine(needs.machine, needs.version) }
         var facts = Eligibility.Node(name: overview.node.name)
         facts.mark = mark

@@ -2,7 +2,8 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// Deletes the cluster that has the name of a restore, after checking that the nodes can accept the backup.
+/// Implements `--replace`: deletes the existing cluster that has the restored cluster's name, after checking that the
+/// nodes can accept the backup.
 struct Replacement {
     private static let patience = Duration.seconds(60)
 
@@ -11,14 +12,14 @@ struct Replacement {
     let list: FlotillaClient.ClusterList
     let report: (String) -> Void
 
-    /// The clusters that prevent a restore under the name.
+    /// The IDs of the existing clusters that use the name, and therefore block the restore.
     var holders: [ClusterID] {
         list.clusters.filter { $0.name == name && list.presence(of: $0.id) != .lost }.map(\.id)
     }
 
-    /// Returns when the name is free.
+    /// Deletes the cluster that uses the name, if there is one, and waits until its members are deleted.
     ///
-    /// - Parameter nodes: the nodes that will get the restored members.
+    /// - Parameter nodes: the nodes that will host the restored members.
     func freeName(for needs: RestoreNeeds, on nodes: [NodeName], _ capabilities: NodeCapabilities) async throws {
         guard let holder = holders.first else { return }
         guard holders.count == 1 else {
@@ -55,7 +56,8 @@ struct Replacement {
         try await client.deleteCluster(name, timeout: Self.patience)
     }
 
-    /// A member holds the name until it learns that its cluster was deleted.
+    /// Waits until the member has been deleted, because a member keeps the name in use until it learns that its cluster
+    /// was deleted. A stopped or removed member is deleted explicitly.
     private func waitForDeletion(of member: ServerSummary) async throws {
         try await Retrying(report: report).run("\(member.id) to be deleted") {
             guard let current = try await Self.current(member, client), current.state != .lost else { return }
@@ -66,8 +68,8 @@ struct Replacement {
         }
     }
 
-    /// Deletes a first member that has not received all data. Its node is asked again first, because another restore
-    /// may have finished the member, which may then have accepted writes.
+    /// Deletes the only member of a cluster whose restore was interrupted. Checks the member's status again first,
+    /// because another restore may have completed the member, which may then have accepted writes.
     static func delete(
         unfinished member: ServerSummary, client: FlotillaClient, report: @escaping (String) -> Void
     ) async throws {

@@ -5,27 +5,28 @@ import FlotillaWire
 import Foundation
 import NIOCore
 
-/// Creates a new cluster from an archive or from a deleted server's files.
+/// Creates a new cluster from an archive or from the files of a deleted member.
 ///
-/// All data is verified before any is sent. Then a non-voting server on the first node gets the snapshot and the log
-/// after it. A final entry makes that server a voter. The other nodes' members then join as they would join any
-/// cluster.
+/// All data is verified before any is sent. Then a non-voting member on the first node receives the snapshot and the
+/// log after the snapshot. A final entry makes that member a voter. The members on the other nodes are then added with
+/// ordinary membership changes.
 struct Restoration {
-    /// How many bytes of a snapshot's file or of the log one frame takes.
+    /// The number of bytes of the snapshot file or of the log to send in one request.
     private static let partBytes = 1 << 20
-    /// How long a node may take for one answer.
+    /// The timeout of a single request to a node.
     private static let patience = Duration.seconds(60)
 
     let client: FlotillaClient
     let source: any RestoreSource
     let name: ClusterName
     let nodes: [NodeName]
-    /// Whether a tree gets a floor for its revisions too, which drops its history.
+    /// Whether a tree's revision is advanced beyond any revision of the original cluster (`--raise`), which discards
+    /// the tree's history.
     var raisesRevision = false
     /// Whether `run` deletes a cluster that already has the name.
     var replaces = false
     var point = RestorePoint.chosenSingly
-    /// Whether each step is reported, and not only long waits.
+    /// Whether to report every step. If `false`, only long waits and warnings are reported.
     var reportsSteps = true
     let report: (String) -> Void
     private var retrying: Retrying { Retrying(report: report) }
@@ -33,10 +34,10 @@ struct Restoration {
 
     private func step(_ text: String) { if reportsSteps { report(text) } }
 
-    /// The last entry of the old cluster that is in the new one, and the leader's clock in it.
+    /// The index and timestamp of the last entry that was restored from the original cluster.
     typealias End = (index: LogIndex, time: UInt64)
 
-    /// Where the log of the new cluster ends, and the nodes of its voters.
+    /// The last restored entry, and the nodes that host the new cluster's voters.
     typealias Outcome = (end: End, voters: [NodeName])
 
     /// Restores the cluster.
@@ -47,7 +48,7 @@ struct Restoration {
         let site = try await RestoreSite(client, nodes: nodes, leaders: [nodes[0]], raisesRevision: raisesRevision)
         step("verifying \(source.label)")
         let verified = try await VerifiedSource(source)
-        // Nodes check the name themselves, unless they have an earlier release.
+        // Check here whether the name is in use, because nodes that run an earlier release do not check it.
         let list = try await client.clusterList(timeout: .seconds(10))
         let replacement = Replacement(client: client, name: name, list: list, report: report)
         if !replacement.holders.isEmpty {
@@ -70,7 +71,7 @@ struct Restoration {
         return (end, try await members.add(on: nodes))
     }
 
-    /// Makes the cluster with its first member, and returns once that leads.
+    /// Creates the cluster's first member, sends it the backup, and waits until the member is the leader.
     ///
     /// - Throws: `RestoreFailure`.
     func startFirstMember(of verified: VerifiedSource, at site: RestoreSite) async throws -> End {
@@ -90,7 +91,7 @@ struct Restoration {
         } catch {
             throw await delete(place, after: error)
         }
-        // From here on the server may lead and accept writes, so it is never deleted, whatever fails.
+        // From here on, the member may become the leader and accept writes, so it must not be deleted after a failure.
         do {
             try await end(
                 place, member, rewriter, intent: site.hasFloors ? Intent(voters: nodes.count, isManaged: false) : nil)
@@ -110,10 +111,12 @@ struct Restoration {
         "run `flotilla server delete \(place.id)`, and restore again."
     }
 
-    /// The time in microseconds. The old cluster may have given out any number after the backup, but none as high as this.
+    /// The value to which a restore advances revisions, fencing tokens and job IDs: the current time in microseconds.
+    /// The original cluster may have issued more numbers after the backup, but none as high as this value.
     static var floor: UInt64 { UInt64(max(0, Date().timeIntervalSince1970 * 1_000_000)) }
 
-    /// Deletes the partly restored server. It matches by UID, because another server may have taken the name meanwhile.
+    /// Deletes the partly restored member, and returns the failure to report. The member is identified by its UID,
+    /// because another member may have taken its name in the meantime.
     private func delete(_ place: ServerPlace, after cause: any Error) async -> RestoreFailure {
         do {
             let servers = try await client.overview(at: place.address, timeout: .seconds(10)).servers
@@ -146,8 +149,9 @@ struct Restoration {
         }
     }
 
-    /// The settings of the new cluster's machine. Locks get a floor for their tokens, since the old cluster may have granted
-    /// any number after the backup. The floor is the time in microseconds, which rises faster than tokens do.
+    /// Returns the settings of the new cluster's state machine. A lock cluster gets a minimum for its fencing tokens,
+    /// because the original cluster may have issued more tokens after the backup. The minimum is the current time in
+    /// microseconds, which increases faster than tokens do.
     private func settings() -> ByteBuffer {
         if source.machine == Tree.registryName, !raisesRevision {
             step(
@@ -162,7 +166,7 @@ struct Restoration {
         return bytes
     }
 
-    /// Sends the first member the snapshot and the log, but not its vote.
+    /// Sends the snapshot and the log to the first member, but does not yet make the member a voter.
     private func fill(
         _ place: ServerPlace, _ member: Member, of cluster: ClusterID,
         _ snapshot: (metadata: SnapshotMetadata, state: SnapshotVerifier.State)?, _ rewriter: inout LogRewriter
@@ -175,7 +179,8 @@ struct Restoration {
             step("entries through \(last)")
             try await append(exchange(&unsent, with: ByteBuffer()), through: last, to: place)
         }
-        // Each request waits for the disk, and a day of rare writes is thousands of short stretches.
+        // Batch small log chunks into one request. Each request waits for fsync, and a day of infrequent writes
+        // produces thousands of small chunks.
         try await source.readLog { stretch in
             let (before, entries) = (log.last.index, try log.rewrite(stretch))
             if unsent.readableBytes + entries.readableBytes > Self.partBytes { try await send(through: before) }
@@ -185,7 +190,8 @@ struct Restoration {
         try await send(through: log.last.index)
         rewriter = log
         guard let snapshot, let check, rewriter.last.index == snapshot.metadata.index else { return }
-        // Compare before the server leads. A leader's state may change by itself: timers, sessions, versions.
+        // Compare the restored state with the snapshot before the member becomes the leader. After that, timers,
+        // expiring sessions and version upgrades can change the state.
         let noop = rewriter.noop()
         try await append(noop, through: rewriter.last.index, to: place)
         try await compare(place, snapshot.state, check)
@@ -195,16 +201,17 @@ struct Restoration {
     private func append(_ entries: ByteBuffer, through last: LogIndex, to place: ServerPlace) async throws {
         var isRepeated = false
         try await retrying.run("\(place.id) to apply entry \(last)") {
-            // The entries may have arrived although the answer was lost, and the server accepts them only once.
+            // On a retry, first check whether the member already has the entries. Only the response may have been lost,
+            // and the member rejects duplicates.
             if isRepeated, try await has(last, place) { return }
             isRepeated = true
             try await client.restoreEntries(entries, to: place, timeout: Self.patience)
         }
     }
 
-    /// Whether a server has applied an entry.
+    /// Returns whether the member has applied the entry at `index`.
     ///
-    /// - Throws: `FlotillaError` with `busy` when it has the entry and has not applied it yet.
+    /// - Throws: `FlotillaError` with `busy` if the member has the entry but has not applied it yet.
     private func has(_ index: LogIndex, _ place: ServerPlace) async throws -> Bool {
         let values = try await metrics(of: place)
         func value(_ name: String) -> UInt64 { values.first { $0.name == name }?.value ?? 0 }
@@ -215,7 +222,7 @@ struct Restoration {
         return true
     }
 
-    /// Gives the first member its vote, and waits until it leads.
+    /// Makes the first member a voter, and waits until it is the leader.
     private func end(_ place: ServerPlace, _ member: Member, _ rewriter: LogRewriter, intent: Intent?) async throws {
         var voter = member
         voter.role = .voter
@@ -225,7 +232,8 @@ struct Restoration {
         }
     }
 
-    /// Sends the snapshot. A node drops a partial snapshot if its disk is full or it restarts; then all is sent again.
+    /// Sends the snapshot to the first member. Starts again from the beginning if the node discards the partial
+    /// snapshot, which happens when its disk is full or it restarts.
     private func upload(to place: ServerPlace, _ start: SnapshotUpload) async throws {
         step("sending \(source.label) to \(place.id)")
         try await retrying.run("\(place.id) to take in the snapshot") { try await uploadOnce(to: place, start) }
@@ -252,8 +260,8 @@ struct Restoration {
         _ part: SnapshotUpload.Part, to place: ServerPlace, _ upload: inout SnapshotUpload
     ) async throws {
         guard let name = source.snapshot else { return }
-        // A part may safely be sent twice: the server answers with the position that it wants next. It answers the last
-        // part only after it has built its state machine.
+        // Retrying a part is safe, because the member responds with the position that it expects next. The member
+        // responds to the last part only after it has loaded its state machine.
         let next = try await retrying.run("\(place.id) to take in the snapshot") {
             try await client.restorePart(part.content, at: part.position, of: name, to: place, timeout: Self.patience)
         }
@@ -272,12 +280,12 @@ struct Restoration {
         return try RestoredStateCheck(machine: source.machine, unknownFields: unknownFields)
     }
 
-    /// Has the new server write a snapshot, and compares that with what was archived.
+    /// Makes the new member write a snapshot, and compares that snapshot's state with the archived state.
     private func compare(
         _ place: ServerPlace, _ expected: SnapshotVerifier.State, _ check: RestoredStateCheck
     ) async throws {
         step("comparing \(place.id) with \(source.label)")
-        // If the request times out, the server still writes the snapshot, and the request is repeated.
+        // If the request times out, the member continues to write the snapshot, and the request is retried.
         try await retrying.run("a snapshot of \(place.id)") {
             try await client.takeSnapshot(of: place, timeout: Self.patience)
         }

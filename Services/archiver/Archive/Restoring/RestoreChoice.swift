@@ -1,49 +1,54 @@
 import FlotillaWire
 
-/// What `restore --all` does with one name. It goes by the archived clusters of that name, and by those that have it now.
+/// The action that `restore --all` takes for one cluster name. The action depends on the archived clusters with that
+/// name, and on the clusters that use the name now.
 enum RestoreChoice: Equatable {
     /// A cluster in the archive. Times are in nanoseconds since 1970.
     struct Archived: Equatable {
         var id: ClusterID
-        /// The time of its oldest snapshot.
+        /// The timestamp of the last entry in the cluster's oldest snapshot.
         var begins: Int64
-        /// When that snapshot was archived.
+        /// When the cluster's oldest snapshot was archived.
         var archivedAt: Int64 = 0
         var deletedAt: Int64?
-        /// Tells it from namesakes in messages.
+        /// A description for messages, which distinguishes the cluster from other clusters with the same name.
         var origin = ""
         var lastIndex: Int64 = 0
-        /// When its newest snapshot was archived.
+        /// When the cluster's newest snapshot was archived.
         var lastArchivedAt: Int64 = 0
-        /// When the archiver last saw it running. Copies do not record this time.
+        /// The last time at which the archiver confirmed that the cluster's backup was complete. Off-site copies do not
+        /// record this time.
         var coveredUntil: Int64?
         /// Whether a node confirms a deletion that the backup does not record.
         var isDeletedOnNodes = false
     }
 
-    /// A cluster on the nodes.
+    /// A cluster that currently exists on the nodes and uses the name.
     struct Holder: Equatable {
         var id: ClusterID
         var hasLeader = true
-        /// Whether it is a first member that has not got all data.
+        /// Whether the cluster's restore was interrupted before its first member became a voter.
         var isUnfinished = false
     }
 
-    /// Restore this cluster. What an interrupted attempt has left is deleted first.
+    /// Restore the given archived cluster. `remains` is the result of an interrupted restore, which is deleted first.
     case restore(ClusterID, remains: ClusterID? = nil)
-    /// The holder was restored from this cluster, and may still lack members.
+    /// The existing cluster `holder` was already restored from the given archived cluster. Add any members that
+    /// `holder` still lacks.
     case finish(ClusterID, holder: ClusterID)
-    /// Nothing is missing, for this reason.
+    /// Skip the name, because no restore is needed. The text gives the reason.
     case leaveOut(String)
-    /// Delete the holder, and restore this cluster.
+    /// Delete the existing cluster that uses the name, and restore the given archived cluster.
     case replace(ClusterID)
-    /// This cluster is not restored without the operator's consent. The text may advise a deletion, so verify the
-    /// backup first.
+    /// The given archived cluster is not restored until the operator intervenes. The text may advise deleting a
+    /// cluster, so the caller must verify the backup before it shows the text.
     case blocked(ClusterID, String)
     case fail(String)
 
+    /// Decides which action to take for `name`.
+    ///
     /// - Parameters:
-    ///   - moment: `nil` for the latest state.
+    ///   - moment: the restore point in nanoseconds since 1970; `nil` for the latest state.
     ///   - replaces: whether `--replace` is given.
     ///   - isNamed: whether `--clusters` names the cluster.
     init(
@@ -75,7 +80,8 @@ private struct Rules {
 
     func chooseForFreeName() -> RestoreChoice {
         guard history.living.count == 1, let source = history.living.first else { return ambiguous(history.living) }
-        // The operator may have deleted a wrong attempt, or a cluster that is no longer needed.
+        // If an earlier restore of this cluster was deleted, require `--replace`. The deletion may mean either that the
+        // restore was a mistake or that the cluster is no longer needed.
         guard !replaces, let deleted = history.descendants(of: source).first else { return .restore(source.id) }
         return .blocked(
             source.id,
@@ -87,7 +93,8 @@ private struct Rules {
 
     func withoutLiving(isNamed: Bool) -> RestoreChoice {
         if let later = history.nextBeginning {
-            // Older snapshots may have been pruned.
+            // Report a failure instead of skipping the cluster, because it may have existed at the requested time and
+            // its older snapshots may have been pruned.
             return .fail(
                 """
                 its oldest snapshot is from \(TimestampFormat.text(later)). If it was created after the requested \
@@ -101,7 +108,8 @@ private struct Rules {
     func choose(beside holder: Holder) -> RestoreChoice {
         let others = history.living.filter { $0.id != holder.id }
         let isArchived = history.living.count > others.count
-        // A running archiver may have archived the restored cluster, or the deletion of its source.
+        // Consider deleted and superseded clusters as sources too, because a running archiver may already have archived
+        // the restored cluster, or the deletion of the original cluster.
         let sources = moment == nil && (isArchived || others.isEmpty) ? history.begun : others
         if let source = sources.first(where: { holder.id.isRestored(from: $0.id) }) {
             return choose(beside: holder, restoredFrom: source)
@@ -129,7 +137,8 @@ private struct Rules {
         if isWanted { return .finish(source.id, holder: holder.id) }
         let reason = "it was restored to a different point in time"
         guard isDeleted else { return replace(holder, with: source, because: reason) }
-        // If replacing the holder were interrupted, the next run would find only deleted clusters, and skip the name.
+        // Never replace the existing cluster here. If the replacement were interrupted, the next run would find only
+        // deleted clusters, and would skip the name.
         return history.hasSuperseded(holder.id, source)
             ? choose(survivor: holder) : failWithoutReplacing(source, "\(reason), and the original was deleted")
     }

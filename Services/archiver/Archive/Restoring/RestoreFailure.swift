@@ -1,6 +1,6 @@
 import FlotillaCommandLine
 
-/// A restore has failed after it may have created a server.
+/// The error of a restore that failed after it may have created a member.
 struct RestoreFailure: Error, CustomStringConvertible {
     let cause: any Error
     /// What remains on the nodes, and what the operator should do.
@@ -8,6 +8,6 @@ struct RestoreFailure: Error, CustomStringConvertible {
 
     var description: String { "\(cause). \(advice)" }
 
-    /// The exit code is that of the cause.
+    /// The failure to report on the command line, with the exit code of `cause`.
     var controlFailure: ControlFailure { ControlFailure(ControlFailure(cause).exitCode, description) }
 }

@@ -3,29 +3,29 @@ import Foundation
 
 /// The point to which a cluster is restored.
 package enum RestoreTarget: Equatable, Sendable {
-    /// As it was in a snapshot.
+    /// Restore only the snapshot, without later log entries.
     case snapshot
-    /// Through an entry of its log.
+    /// Restore the log through the entry at the given index.
     case index(LogIndex)
     /// Through the last entry that was appended at or before a time, in nanoseconds since 1970.
     case time(UInt64)
 
-    /// Through the last entry that there is.
+    /// Restore the log through the last available entry.
     package static let latest = time(Limits.entryTime)
 }
 
-/// The data for a restore: a snapshot, and the stretches of the log from there to the target.
+/// The data for a restore: a snapshot, and the log chunks from that snapshot to the target.
 struct RestorePlan {
     let snapshot: ArchivedSnapshot
     let logs: [ArchivedLog]
     let target: RestoreTarget
 
-    /// Selects the snapshot and the stretches.
+    /// Selects the snapshot and the log chunks.
     ///
     /// - Parameters:
-    ///   - number: the snapshot to begin with; `nil` for the newest at or before the target.
-    ///   - cluster: the name of the cluster; needed if no snapshot is given.
-    ///   - identity: which cluster is meant, if several have the name.
+    ///   - number: the snapshot to begin with; `nil` for the newest snapshot at or before the target.
+    ///   - cluster: the name of the cluster; required if no snapshot is given.
+    ///   - identity: the cluster ID, which is required if several clusters have the name.
     /// - Throws: `ArchiveError` with `notFound`, which says what is missing, or with `invalid` if it is unclear which
     ///   entries existed at the target time.
     init(
@@ -42,7 +42,8 @@ struct RestorePlan {
         if case .time(let moment) = target { try Self.check(moment, database, after: snapshot) }
     }
 
-    /// What an operator may not expect: that later entries are left out, or that the cluster was deleted.
+    /// Returns notes for the operator if the restore omits later archived entries, or if the original cluster was
+    /// deleted.
     func notes(_ backups: any Backups) throws -> [String] {
         let all = try backups.snapshots(ofOne: snapshot.cluster, identity: snapshot.clusterID)
         let newest = all.last ?? snapshot
@@ -101,7 +102,7 @@ struct RestorePlan {
         try check.finish(snapshot.cluster)
     }
 
-    /// Returns the stretches from a snapshot to the target. Throws if there is a gap.
+    /// Returns the log chunks from `snapshot` to the target. Throws if entries in that range are missing.
     private static func logs(
         _ database: any Backups, after snapshot: ArchivedSnapshot, to target: RestoreTarget
     ) throws -> [ArchivedLog] {
@@ -127,9 +128,11 @@ struct RestorePlan {
         case .index(let index):
             guard last >= Int64(index.rawValue) else { throw missing(last, Int64(index.rawValue)) }
         case .time(let moment):
-            // Copies are made only now and then, so they give the last state that they have of that moment or before.
+            // Skip the completeness check for off-site copies. They are made only periodically, so they restore the
+            // latest copied state at or before the target time.
             guard let database = database as? ArchiveDatabase else { break }
-            // Nothing is missing if a later entry is there, or if the cluster is known to have had no further entry.
+            // The log is complete up to the target time if it reaches an entry with a later timestamp, or if the
+            // cluster is known to have written no further entry by that time.
             let covered = reach.coveredTime(by: try database.coverage(of: snapshot.clusterID)) ?? .min
             guard reach.time <= Int64(clamping: moment), covered < Int64(clamping: moment) else { break }
             let coverage =
@@ -143,7 +146,8 @@ struct RestorePlan {
             }
             if next.time <= Int64(clamping: moment) { throw missing(last, next.index) }
             guard next.index &- last > 1 else { break }
-            // A snapshot can be archived before the log that leads to it. Only a log that goes on later shows a gap.
+            // A snapshot can be archived before the entries that precede it, so the missing entries may still arrive.
+            // The gap is permanent only if the archived log continues after the gap.
             let hasGap = logs.contains { $0.firstIndex > last }
             let outlook = hasGap ? "" : ". So far \(coverage), and a running archiver may still add them"
             throw missing(last, next.index, ", and some may be from the requested time or earlier\(outlook)")
@@ -153,7 +157,7 @@ struct RestorePlan {
 }
 
 extension RestoreTarget {
-    /// Whether a snapshot includes nothing after the target.
+    /// Returns whether `snapshot` includes no entry after this target, so that a restore can start from the snapshot.
     fileprivate func reaches(_ snapshot: ArchivedSnapshot) -> Bool {
         switch self {
         case .snapshot: true
@@ -162,7 +166,7 @@ extension RestoreTarget {
         }
     }
 
-    /// Whether entries of a stretch are at or before the target.
+    /// Returns whether the log chunk contains any entry at or before this target.
     fileprivate func wants(_ log: ArchivedLog) -> Bool {
         switch self {
         case .snapshot: false

@@ -3,18 +3,20 @@ import FlotillaFleet
 import FlotillaWire
 import NIOCore
 
-/// The nodes that get the members of restored clusters. They are checked once, before anything is created.
+/// The nodes that will host the members of restored clusters. The nodes are checked once, before anything is created.
 struct RestoreSite: Sendable {
-    /// Whether all nodes know floors for numbers, and the sizes of clusters.
+    /// Whether all nodes have format level 2, which is required to advance a restored cluster's counters (such as
+    /// revisions) and to store the cluster's configured size.
     let hasFloors: Bool
     private let nodes: [NodeName: Hello.Node]
     private let placement: Placement
 
-    /// Checks that every node answers.
+    /// Checks that every node responds and can take part in the restore.
     ///
     /// - Parameters:
-    ///   - leaders: the nodes that may get a first member. That adds the others, so its node must know them.
-    ///   - raisesRevision: whether trees need floors.
+    ///   - leaders: the nodes that may host a cluster's first member. That member adds the other members, so its node
+    ///     must know all other nodes.
+    ///   - raisesRevision: whether the revisions of trees will be advanced (`--raise`).
     init(_ client: FlotillaClient, nodes names: [NodeName], leaders: [NodeName], raisesRevision: Bool) async throws {
         var nodes: [NodeName: Hello.Node] = [:]
         var peers: [NodeName: Set<NodeName>] = [:]
@@ -74,11 +76,11 @@ struct RestoreSite: Sendable {
         return node
     }
 
-    /// Chooses the nodes of a cluster's voters: its old ones where these exist, and others by zones. There are fewer than it
-    /// wants if the site is too small.
+    /// Chooses the nodes for a cluster's voters. Prefers the cluster's original nodes, and spreads any other voters
+    /// over the zones. Returns fewer nodes than the cluster's configured size if not enough nodes are available.
     ///
-    /// - Parameter present: the nodes that have a member already. Otherwise the first node differs from cluster to cluster,
-    ///   so that leaders are spread.
+    /// - Parameter present: the nodes that already host a member, which come first in the result. If this is empty, the
+    ///   first node varies from cluster to cluster, so that the leaders are spread over the nodes.
     func voters(of name: ClusterName, as old: ClusterConfiguration, present: [NodeName] = []) -> [NodeName] {
         let known = old.voters.map(\.id.node).filter { nodes[$0] != nil && !present.contains($0) }
         var chosen = present + known.prefix(max(0, old.wantedVoters - present.count))

@@ -6,37 +6,39 @@ import NIOCore
 protocol RestoreSource {
     /// The source's name in messages.
     var label: String { get }
-    /// The name of the old cluster.
+    /// The name of the original cluster.
     var name: String { get }
-    /// The identity of the old cluster.
+    /// The ID of the original cluster.
     var identity: ClusterID { get }
-    /// The name of the state machine, and its own configuration.
+    /// The name of the state machine, and the encoded settings with which it was created.
     var machine: String { get }
     var machineConfiguration: ByteBuffer { get }
-    /// The snapshot, if there is one.
+    /// The snapshot to start from; `nil` if the log is restored from its first entry.
     var snapshot: SnapshotName? { get }
-    /// How far the log is restored.
+    /// The point up to which the log is restored.
     var target: RestoreTarget { get }
 
-    /// Verifies each part of the snapshot and passes it to `body`. At the end it verifies the snapshot as a whole.
+    /// Verifies each part of the snapshot and passes it to `body`. Finally verifies the snapshot as a whole.
     ///
-    /// - Throws: `ArchiveError` with `damaged`, and what `body` throws.
+    /// - Throws: `ArchiveError` with `damaged`, and any error from `body`.
     func readSnapshot(
         _ body: (SnapshotPart.Content, inout SnapshotVerifier) async throws -> Void
     ) async throws -> (metadata: SnapshotMetadata, state: SnapshotVerifier.State)
 
-    /// Passes the verified log after the snapshot to `body`, in order, until that returns `false`. Entries may repeat.
+    /// Passes batches of verified log entries after the snapshot to `body`, in order, until `body` returns `false`.
+    /// Batches may overlap.
     func readLog(_ body: (ByteBuffer) async throws -> Bool) async throws
 }
 
-/// A snapshot in an archive, and the stretches of the log after it.
+/// A restore source that consists of an archived snapshot and the log chunks after the snapshot.
 struct ArchivedSource: RestoreSource {
     let database: any Backups
     let plan: RestorePlan
 
     var label: String { plan.snapshot.label }
     var name: String { plan.snapshot.cluster }
-    /// A row without a valid identity does not pass the verification.
+    /// The ID of the original cluster, or `.none` if the stored ID is invalid. A snapshot with an invalid ID fails
+    /// verification, so `.none` is never restored.
     var identity: ClusterID { ClusterID(plan.snapshot.clusterID) ?? .none }
     var machine: String { plan.snapshot.machine }
     var machineConfiguration: ByteBuffer { ByteBuffer(bytes: plan.snapshot.machineConfiguration) }
@@ -61,14 +63,16 @@ struct ArchivedSource: RestoreSource {
     }
 }
 
-/// The files that a node has kept of a deleted server.
+/// A restore source that reads the files that a node has kept of a deleted member.
 struct DiscardedSource: RestoreSource {
     private static let partBytes = 1 << 20
 
     let server: DiscardedServer
     let target: RestoreTarget
 
-    /// - Parameter target: how far the log is restored; `nil` for all of it.
+    /// Creates a source, after checking that the member's files contain the target index.
+    ///
+    /// - Parameter target: the point up to which the log is restored; `nil` for the whole log.
     /// - Throws: `ArchiveError` if the log is empty, or lacks entries that are needed.
     init(_ server: DiscardedServer, to target: RestoreTarget?) throws(ArchiveError) {
         guard server.lastIndex > .zero else {

@@ -1,37 +1,42 @@
 import FlotillaWire
 import NIOCore
 
-/// Checks that the timestamps of entries show reliably where a log ended at the moment that is to be restored.
+/// Checks that the timestamps of entries reliably show which entries existed at the point in time to restore.
 ///
-/// In earlier releases, a leader reused the previous entry's timestamp if its own clock showed an earlier time. So
-/// after one leader's clock had jumped ahead, the log's time stood still until the other clocks caught up. Every entry
-/// made meanwhile has a timestamp that is too late. Equal timestamps alone don't prove this: any number of commands
-/// that arrived together rightly share one.
+/// In earlier releases, a leader reused the previous entry's timestamp if its own clock showed an earlier time. After
+/// one leader's clock had jumped ahead, the timestamps therefore stayed constant until the other clocks caught up, and
+/// all entries written in the meantime have a timestamp that is too late. Equal timestamps alone don't prove this
+/// problem, because commands that arrive together legitimately share a timestamp.
 struct RestoreTimeCheck {
-    /// How far the archiver's clock may be off, in nanoseconds.
+    /// The tolerated error of the archiver's clock, in nanoseconds.
     private static let margin: Int64 = 10_000_000_000
 
     private let moment: Int64
-    /// The first run of entries after the moment that share one timestamp.
+    /// The first sequence of consecutive entries that share one timestamp later than `moment`.
     private var run: (first: LogIndex, last: LogIndex, time: UInt64, term: Term)?
-    /// Whether the log's time stood still in `run`. A new term shows that: two leaders never append at the same time.
+    /// Whether `run` spans more than one term. That proves that a timestamp was reused, because two leaders never
+    /// append entries at the same instant.
     private var stoodStill = false
-    /// The last entry that, by the archiver's clock, was archived before its own timestamp and possibly by the moment.
+    /// The last entry that is dated after `moment` although, by the archiver's clock, it may have been archived by
+    /// then. Such an entry's timestamp must be too late.
     private var archivedBefore: LogIndex?
-    /// Whether a stretch with plausible timestamps after the moment was seen. All that follows it is later too.
+    /// Whether a log chunk with plausible timestamps after `moment` has been seen. All subsequent chunks were then
+    /// written after `moment` too.
     private var isOver = false
-    /// The last entry that may have been made by the moment, by the archiver's clock, and whether that bound is final.
+    /// The last entry that may have been written by `moment`, judging by when it was archived. `isSettled` is set once
+    /// later log chunks can no longer raise this bound.
     private var lastPossible: (index: LogIndex, isSettled: Bool) = (.zero, false)
 
-    /// - Parameter moment: in nanoseconds since 1970.
+    /// Creates a check for a restore to `moment`, which is in nanoseconds since 1970.
     init(_ moment: UInt64) { self.moment = Int64(clamping: moment) }
 
-    /// Whether a stretch of the log has entries with timestamps after the moment.
+    /// Returns whether the log chunk contains entries with timestamps after `moment`, and must therefore be checked.
     func concerns(_ log: ArchivedLog) -> Bool { log.lastTime > moment }
 
-    /// Notes when such a stretch was archived. The stretches must come in log order.
+    /// Compares the time at which a log chunk was archived with the timestamps of its entries. Call this in log order,
+    /// for each chunk that `concerns(_:)` accepts.
     mutating func note(_ log: ArchivedLog) {
-        // The database may be damaged, so guard against overflow.
+        // Guard against overflow, because the value may come from a corrupted database.
         let (product, isBeyond) = max(0, log.archivedAt).multipliedReportingOverflow(by: 1_000_000)
         let time = isBeyond ? .max : product
         let last = LogIndex(UInt64(clamping: log.lastIndex))
@@ -43,9 +48,9 @@ struct RestoreTimeCheck {
         if !lastPossible.isSettled { lastPossible = (last, time - Self.margin >= moment) }
     }
 
-    /// Looks at the next entries of the log.
+    /// Scans the next entries of the log for a timestamp that was reused across terms.
     ///
-    /// - Returns: whether the entries after these must be looked at too.
+    /// - Returns: whether the following entries must be scanned too.
     /// - Throws: `ArchiveError` with `damaged`.
     mutating func look(at entries: ByteBuffer) throws(ArchiveError) -> Bool {
         var rest = entries
@@ -62,10 +67,10 @@ struct RestoreTimeCheck {
         return true
     }
 
-    /// Ends the check.
+    /// Evaluates the check after all relevant entries have been scanned.
     ///
-    /// - Throws: `ArchiveError` with `invalid` if the timestamps are unreliable. It names the range of possible
-    ///   entries.
+    /// - Throws: `ArchiveError` with `invalid` if the timestamps are unreliable. The message gives the range of entries
+    ///   that may have been the last at the restore point.
     func finish(_ name: String) throws(ArchiveError) {
         guard let run, stoodStill || archivedBefore != nil else { return }
         let cause = "a leader's clock was ahead" + (archivedBefore == nil ? "" : ", or the archiver's was behind")

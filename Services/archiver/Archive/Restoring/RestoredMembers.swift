@@ -3,29 +3,31 @@ import FlotillaFleet
 import FlotillaMachines
 import FlotillaWire
 
-/// Adds the further members of a restored cluster, one by one.
+/// Adds the remaining members to a restored cluster, one at a time.
 struct RestoredMembers {
     private static let patience = Duration.seconds(60)
-    /// How long a node may need to return the memory and disk space of a deleted cluster.
+    /// How long to wait for a node to free the memory and disk space of a deleted cluster.
     private static let freeingTime = Duration.seconds(120)
 
     let client: FlotillaClient
     let name: ClusterName
-    /// Reports a step, and a long wait.
+    /// Callbacks for progress messages: `step` announces each step, and `report` explains a long wait.
     let step: (String) -> Void
     let report: (String) -> Void
 
-    /// Adds a voter on each node, and returns once the leader lists at least that many.
+    /// Adds a voter on each of `nodes`, and returns once the leader lists at least that many voters.
     ///
-    /// - Parameter count: how many of the nodes, from the first on, have one already.
-    /// - Returns: the nodes of the voters. They differ from `nodes` if somebody has moved a member meanwhile.
+    /// - Parameter count: how many nodes at the start of `nodes` already host a voter.
+    /// - Returns: the nodes of the voters. They differ from `nodes` if an operator or healing has moved a member in the
+    ///   meantime.
     /// - Throws: `RestoreFailure`.
     func add(on nodes: [NodeName], after count: Int = 1) async throws -> [NodeName] {
         let cluster = client.cluster(name, of: Counter.self)
         var voters = Array(nodes.prefix(count))
         var missing = nodes.dropFirst(count)
         do {
-            // If a member is moved to one of the later nodes, that node adds no voter. The next round makes up for it.
+            // Repeat until there are enough voters. If a member is concurrently moved to one of the remaining nodes,
+            // adding that node does not increase the number of voters.
             for _ in nodes {
                 while let node = missing.first {
                     step("adding \(name)@\(node)")
@@ -50,7 +52,8 @@ struct RestoredMembers {
         }
     }
 
-    /// The nodes of the voters. If they are too few, this waits until an open move has freed its old node.
+    /// Returns the nodes of the cluster's voters. If there are fewer than `count` and a member is being moved, waits
+    /// for the move to finish, so that the vacated node can be used again.
     private func voters(of cluster: ClusterClient<Counter>, expecting count: Int) async throws -> [NodeName] {
         let giveUp = ContinuousClock.now + Self.patience
         while true {
@@ -60,7 +63,7 @@ struct RestoredMembers {
             guard ContinuousClock.now < giveUp else {
                 throw FlotillaError(.clusterChangeNotPermitted, "a member of \(name) is still being moved")
             }
-            // The protocol has no request that waits for the end of a move.
+            // Poll, because the protocol has no request that waits for a move to finish.
             try await Task.sleep(for: .milliseconds(100))
         }
     }
@@ -86,7 +89,8 @@ struct RestoredMembers {
                 // Nodes do not notify clients of free capacity, so the restore polls.
                 try await Task.sleep(for: .seconds(2))
             } catch let error as FlotillaError where error.code == .alreadyMember {
-                // An interrupted restore has added it, a host has joined its store, or a member is moved there.
+                // The node already has a member: an interrupted restore added it, an embedded node joined its store, or
+                // a member is being moved there. Use the existing member.
                 let members = try await cluster.members(timeout: Self.patience).configuration.members
                 guard let member = members.first(where: { $0.id.node == node }) else { throw error }
                 return member.uid

@@ -9,6 +9,8 @@ struct RestoredStateCheck {
     private let machine: String
     private let mayDiffer: Bool
 
+    /// Creates the check for a member that has loaded the snapshot.
+    ///
     /// - Parameter unknownFields: how many fields the node discarded, or `nil` if the node does not report that number.
     /// - Throws: `ArchiveError` with `different` if the node discarded fields.
     init(machine: String, unknownFields: UInt64?) throws {

@@ -2,18 +2,18 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Turns an archived snapshot into the snapshot stream for the first server of a new cluster. The state, sessions and
-/// entries stay the same. The identity and the only member are those of the new cluster.
+/// Converts an archived snapshot into the snapshot stream for the first member of a new cluster. The state, sessions
+/// and entries are unchanged, but the cluster ID and the configuration are replaced.
 struct SnapshotUpload {
-    /// A part of the stream.
+    /// The part of the snapshot stream that is sent in one request.
     struct Part {
         var position: SnapshotPosition
         var content: SnapshotPart.Content
-        /// What the server will ask for next; `nil` when it has everything.
+        /// The position that the member should request next; `nil` if this is the last part.
         var next: SnapshotPosition?
     }
 
-    /// Whether the server has said that it has everything.
+    /// Whether the member has confirmed that it has received the whole snapshot.
     var isTaken = false
 
     private var encoder: SnapshotEncoder
@@ -24,9 +24,11 @@ struct SnapshotUpload {
     private var liveCount: UInt64 = 0
     private var lastEntry = LogIndex.zero
 
+    /// Starts a stream with the metadata of the new cluster.
+    ///
     /// - Parameters:
     ///   - metadata: the archived snapshot's metadata.
-    ///   - member: the only member of the new cluster, without a vote.
+    ///   - member: the only member of the new cluster, as a non-voter.
     init(_ metadata: SnapshotMetadata, of cluster: ClusterID, on member: Member) {
         var own = metadata
         own.cluster = cluster
@@ -36,9 +38,10 @@ struct SnapshotUpload {
         bytes = encoder.start
     }
 
-    /// Appends the next pieces of the archived snapshot's file.
+    /// Re-encodes the next decoded blocks of the archived snapshot file, and appends them to the stream.
     ///
-    /// - Parameter check: the verifier that produced the pieces. It knows the file's length without the metadata.
+    /// - Parameter check: the verifier that decoded the blocks, which provides the file's length excluding the
+    ///   metadata.
     mutating func append(_ pieces: [SnapshotPiece], check: SnapshotVerifier) throws {
         for piece in pieces { bytes.writeImmutableBuffer(try encoder.block(piece)) }
         length = UInt64(encoder.start.readableBytes) + check.bytesAfterMetadata
@@ -61,7 +64,7 @@ struct SnapshotUpload {
         return Part(position: position, content: .file(bytes: slice, length: length), next: next)
     }
 
-    /// Returns a part with entries that the caller has verified.
+    /// Wraps encoded log entries, which the caller has verified, as the next part of the stream.
     mutating func entries(_ entries: ByteBuffer, more: Bool) throws -> Part {
         let position = SnapshotPosition.entries(after: lastEntry)
         var rest = entries

@@ -2,12 +2,13 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A source of which every byte that a restore needs has been read and checked.
+/// The result of reading and verifying all data that a restore needs from a `RestoreSource`.
 struct VerifiedSource {
     let snapshot: (metadata: SnapshotMetadata, state: SnapshotVerifier.State)?
-    /// Stands at the end of the snapshot.
+    /// A log rewriter that is positioned directly after the snapshot.
     let rewriter: LogRewriter
-    /// The old cluster's members and size at the target; `nil` if the source does not tell.
+    /// The original cluster's members and configured size at the restore point; `nil` if the source contains no
+    /// configuration.
     let configuration: ClusterConfiguration?
     let needs: RestoreNeeds
 

@@ -2,12 +2,14 @@ import FlotillaClient
 import FlotillaWire
 import NIOCore
 
-/// Reads a server's newest snapshot and computes a digest of its state, without storing the snapshot.
+/// Downloads a member's newest snapshot and computes a digest of its state, without storing the snapshot.
 struct SnapshotDigest {
     let client: FlotillaClient
     let server: ServerPlace
     let retrying: Retrying
 
+    /// Downloads and verifies the snapshot, and returns the digest of its state.
+    ///
     /// - Throws: `FlotillaError`, and `ArchiveError` with `damaged`.
     func run() async throws -> SnapshotVerifier.State {
         var part = try await part(nil, at: .file(offset: 0))

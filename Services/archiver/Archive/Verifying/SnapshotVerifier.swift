@@ -17,14 +17,14 @@ struct SnapshotVerifier {
 
     /// The snapshot's metadata, once it has been read.
     var metadata: SnapshotMetadata? { decoder.metadata }
-    /// The pieces decoded since the last `drainPieces`.
+    /// The blocks of the snapshot file that have been decoded since the last call of `drainPieces`.
     private(set) var pieces: [SnapshotPiece] = []
     /// Whether the whole file has been read and verified.
     private(set) var isFileWhole = false
     /// The size of the entries read so far.
     private(set) var entryBytes: UInt64 = 0
     private(set) var state = State()
-    /// CRC-32 of everything.
+    /// The CRC-32 of all file bytes and entries that have been verified so far.
     private(set) var checksum: UInt32 = 0
 
     private let label: String
@@ -33,10 +33,12 @@ struct SnapshotVerifier {
     private var decoder: SnapshotDecoder
     private var entries = IndexSequence()
 
+    /// Creates a verifier for one snapshot.
+    ///
     /// - Parameters:
-    ///   - length: of the file.
+    ///   - length: the length of the snapshot file, in bytes.
     ///   - label: the snapshot's name in error messages.
-    ///   - keepsPieces: whether to keep the decoded pieces for `drainPieces`.
+    ///   - keepsPieces: whether to keep the decoded blocks for `drainPieces`.
     init(length: UInt64, label: String, keepsPieces: Bool = false) {
         decoder = SnapshotDecoder(length: length)
         self.label = label
@@ -44,14 +46,14 @@ struct SnapshotVerifier {
         self.keepsPieces = keepsPieces
     }
 
-    /// How many entries have come, and the last of them.
+    /// The number of entries verified so far, and the index of the last of them.
     var entryCount: UInt64 { entries.count }
     var lastEntry: LogIndex { entries.last }
     /// Whether the file lists entries that have not been read yet.
     var wantsEntries: Bool { entries.count < decoder.live.count }
-    /// How many entries the file lists, as far as it has been read.
+    /// The number of log entries that the part of the snapshot file read so far refers to.
     var liveCount: UInt64 { decoder.live.count }
-    /// How long the file is without its header and metadata, once these have come.
+    /// The length of the snapshot file excluding its header and metadata. Valid once the metadata has been decoded.
     var bytesAfterMetadata: UInt64 { length - min(length, decoder.blocksStart) }
 
     /// Verifies the next bytes of the file.
@@ -78,7 +80,7 @@ struct SnapshotVerifier {
         } catch { throw ArchiveError(.damaged, "\(label): \(error.message)") }
     }
 
-    /// Verifies the next entries, which must be complete.
+    /// Verifies the next log entries of the snapshot. `bytes` must not end in the middle of an entry.
     ///
     /// - Throws: `ArchiveError` with `damaged`.
     mutating func verify(entries bytes: ByteBuffer) throws(ArchiveError) {
@@ -95,7 +97,7 @@ struct SnapshotVerifier {
         }
     }
 
-    /// Removes and returns the pieces decoded since the last call.
+    /// Removes and returns the blocks that have been decoded since the last call.
     mutating func drainPieces() -> [SnapshotPiece] {
         defer { pieces = [] }
         return pieces
@@ -119,16 +121,16 @@ struct SnapshotVerifier {
     }
 }
 
-/// Regroups a stream of bytes into pieces of about 1 MiB.
+/// Regroups a stream of bytes into chunks of about 1 MiB.
 struct PieceCutter {
     private let kind: ChunkKind
     private var gathered = ByteBuffer()
 
     init(_ kind: ChunkKind) { self.kind = kind }
 
-    /// Adds bytes. Entries must be added whole.
+    /// Appends bytes to the stream. If the stream consists of log entries, `bytes` must contain only complete entries.
     ///
-    /// - Returns: the pieces that are full now.
+    /// - Returns: the chunks that are now full.
     mutating func add(_ bytes: ByteBuffer) -> [ByteBuffer] {
         var full: [ByteBuffer] = []
         switch kind {
@@ -149,7 +151,7 @@ struct PieceCutter {
         return full
     }
 
-    /// Removes and returns the bytes that have not filled a piece.
+    /// Removes and returns the remaining bytes, which do not fill a chunk; `nil` if there are none.
     mutating func rest() -> ByteBuffer? {
         defer { gathered = ByteBuffer() }
         return gathered.readableBytes > 0 ? gathered : nil

@@ -5,18 +5,18 @@ import GRDB
 struct Verification {
     let database: ArchiveDatabase
 
-    /// What was found.
+    /// The result of verifying an archive.
     struct Findings: Sendable {
         var snapshots = 0
         var logs = 0
-        /// What is wrong, a line each.
+        /// One message for each corruption or inconsistency that was found.
         var problems: [String] = []
         /// Remarks that are not faults of the archive, such as gaps in a log.
         var notes: [String] = []
     }
 
-    /// Verifies the database's own structure, every piece of every snapshot and that its stream decodes, and every entry of
-    /// every stretch of a log.
+    /// Verifies SQLite's own structure, every chunk of every snapshot, the decoding of every snapshot, and every entry
+    /// of every log chunk.
     ///
     /// - Parameter cluster: if given, only the data of clusters with this name is verified.
     /// - Throws: SQLite's error if the file can't be read at all.
@@ -37,7 +37,8 @@ struct Verification {
             }
         }
         let oldest = Dictionary(try database.snapshots().map { ($0.clusterID, $0.logIndex) }, uniquingKeysWith: min)
-        // A copy of a log has no snapshot, and no write-ahead log as an archive has.
+        // An off-site log copy legitimately has no snapshot. Recognize such a copy by its journal mode, because a
+        // regular archive uses WAL mode.
         let mode = try await database.reader.read { try String.fetchOne($0, sql: "PRAGMA journal_mode") }
         let isCopyOfLog = oldest.isEmpty && mode == "delete"
         for identity in try database.identitiesWithLogs() {
@@ -47,7 +48,9 @@ struct Verification {
         return findings
     }
 
-    /// - Parameter oldest: the last entry of the oldest snapshot of the same cluster.
+    /// Verifies the log chunks of one cluster, and adds any corruption or gaps to `findings`.
+    ///
+    /// - Parameter oldest: the last index of the cluster's oldest snapshot; `nil` if the cluster has no snapshot.
     private func check(_ logs: [ArchivedLog], after oldest: Int64?, _ findings: inout Findings) throws {
         var reached = oldest
         for log in logs {
@@ -61,7 +64,7 @@ struct Verification {
                 findings.problems.append("\(log.label): no snapshot is of the same cluster")
                 continue
             }
-            // The database may be damaged, so the arithmetic must not trap.
+            // Use wrapping arithmetic, because values from a corrupted database must not cause a trap.
             if log.firstIndex > before, log.firstIndex &- before > 1 {
                 findings.notes.append(
                     "entries after \(before) up to \(log.firstIndex) of \(log.cluster) are not archived")
