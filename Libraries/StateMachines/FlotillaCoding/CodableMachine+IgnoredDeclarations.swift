@@ -29,7 +29,8 @@ extension CodableMachine {
         }
     }
 
-    /// `Never` if the deadlines are usable or absent. Reflection finds a stored property of any type.
+    /// The type of the state machine's `deadlines` property if Flotilla cannot use that type, or `Never` if the
+    /// property is usable or absent. Uses reflection, which finds a stored property of any type.
     private var unusableDeadlinesType: Any.Type {
         guard let stored = Mirror(reflecting: self).descendant("deadlines") else { return _Deadlines.self }
         let usable: [Any.Type] = [
@@ -40,7 +41,7 @@ extension CodableMachine {
     }
 }
 
-// MARK: Implementations of the probes
+// MARK: Implementations of the probe requirements
 
 private struct ProbeCalled: Error {}
 

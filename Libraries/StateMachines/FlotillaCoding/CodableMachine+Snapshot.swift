@@ -2,12 +2,12 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// The whole state as one value, cut into pieces.
+/// Implements snapshots by encoding the whole state as one value and splitting the bytes into chunks.
 extension CodableMachine {
-    /// Returns a snapshot that encodes a copy of the whole state when its first piece is requested.
+    /// Returns a snapshot that encodes a copy of the whole state when its first chunk is requested.
     ///
-    /// The snapshot fails if the state cannot be encoded and decoded again, for example because the state is nested more
-    /// than 64 levels deep.
+    /// The snapshot fails if the state cannot be encoded and decoded again, for example because the state is nested
+    /// more than 64 levels deep.
     public func snapshot() -> StateSnapshot? {
         StateSnapshot(from: SnapshotProgress.state(self)) { progress throws in
             if case .state(let state) = progress {
@@ -23,7 +23,7 @@ extension CodableMachine {
         }
     }
 
-    /// Replaces the state with a snapshot that consists of a single piece, as `restore(whole:)` does.
+    /// Replaces the state with the state in a snapshot that consists of a single chunk. See `restore(whole:)`.
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) { try restore(whole: [piece]) }
 
     /// Replaces the state with the state in a snapshot.
@@ -31,16 +31,17 @@ extension CodableMachine {
     /// Call this method on a state machine that `init(configuration:)` has just created. A non-optional top-level field
     /// that the snapshot lacks keeps its initial value. An optional field that the snapshot lacks becomes `nil`.
     ///
-    /// - Parameter pieces: All pieces of the snapshot, in order.
-    /// - Throws: `WireError` if the snapshot cannot be decoded. This includes a snapshot that lacks a non-optional nested
-    ///   field, and a snapshot that both lacks a non-optional field and has an unknown field, which indicates a rename.
+    /// - Parameter pieces: All chunks of the snapshot, in order.
+    /// - Throws: `WireError` if the snapshot cannot be decoded. This includes a snapshot that lacks a non-optional
+    ///   nested field, and a snapshot that both lacks a non-optional field and has an unknown field, which indicates a
+    ///   rename.
     public mutating func restore(whole pieces: consuming [ByteBuffer]) throws(WireError) {
         var pieces = pieces
         var bytes: [UInt8] = []
         bytes.reserveCapacity(pieces.reduce(0) { $0 + $1.readableBytes })
         for index in pieces.indices {
             bytes.append(contentsOf: pieces[index].readableBytesView)
-            // Free each piece immediately, so that the snapshot is not in memory twice.
+            // Free each chunk after copying it, so that the snapshot is not in memory twice.
             pieces[index] = ByteBuffer()
         }
         var decoder = StateDecoder(consume bytes, initial: self)
@@ -48,7 +49,7 @@ extension CodableMachine {
     }
 }
 
-/// How far a snapshot has been written down.
+/// The stage of a snapshot: either the state before encoding, or its encoding with the number of bytes already written.
 private enum SnapshotProgress<State: Sendable>: Sendable {
     case state(State)
     case bytes([UInt8], written: Int)

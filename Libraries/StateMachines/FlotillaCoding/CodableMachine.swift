@@ -71,7 +71,7 @@ where Command: FlotillaCodable {
 }
 
 extension CodableMachine {
-    /// `true`, since the encoding is deterministic.
+    /// Always `true`, because the deterministic encoding gives equal states identical snapshots.
     public static var hasComparableSnapshots: Bool { true }
 
     /// The contents of a stored property `deadlines` that is optional or a `TreeDictionary`, or else an empty dictionary.

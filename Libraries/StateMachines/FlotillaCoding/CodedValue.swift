@@ -2,22 +2,23 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// A value of a `Codable` type as it goes over the wire and stands in logs and snapshots.
+/// Encodes and decodes `Codable` values in the CBOR format that Flotilla uses on the network, in logs and in snapshots.
 enum CodedValue {
-    /// The tag 55799, by which CBOR tells that it is such (RFC 8949, section 3.4.6). No codec written by hand for Flotilla
-    /// is likely to begin so, and so neither reads what the other has written.
+    /// The self-described CBOR tag (RFC 8949, section 3.4.6), which starts every encoded value. A handwritten codec is
+    /// unlikely to start with these bytes, so the two kinds of encoding are not mistaken for each other.
     private static let tag: UInt64 = 55_799
-    /// The bytes of the tag.
+    /// The encoding of the self-described CBOR tag, with which every encoded value starts.
     static let mark: [UInt8] = [0xd9, 0xd9, 0xf7]
 
-    /// Writes a value, and shows its bytes.
+    /// Encodes `value` and calls `show` with the encoded bytes, which are valid only during that call.
     @inline(__always)
     static func write<Outcome>(
         _ value: some Encodable, _ show: (UnsafeRawBufferPointer) -> Outcome
     ) throws -> Outcome {
         var writer = ValueWriter.acquire()
         defer {
-            // A type that has kept its encoder may still write to it.
+            // Reuse the writer only if nothing else references it. A type that has retained its encoder could still
+            // write to the writer.
             if isKnownUniquelyReferenced(&writer) { writer.giveBack() }
         }
         writer.bytes.append(.tag, tag)
@@ -25,9 +26,9 @@ enum CodedValue {
         return show(UnsafeRawBufferPointer(writer.bytes.values))
     }
 
-    /// Takes a value, and leaves what is behind it.
+    /// Decodes one value from `reader`, and advances the reader past the value.
     ///
-    /// - Parameter strictly: whether everything in it must be known to the type.
+    /// - Parameter strictly: Whether to throw if the encoding has a field or an element that `Value` does not decode.
     static func read<Value: Codable>(
         from reader: inout WireReader, strictly: Bool
     ) throws(WireError) -> Value {
@@ -61,10 +62,10 @@ enum CodedValue {
         }
     }
 
-    /// Reads the value at the beginning of some bytes.
+    /// Decodes the value at the start of `bytes`.
     ///
-    /// - Parameter length: is set to how many bytes the value takes. A pair of both would cost more than the value: the type of
-    ///   the pair is looked up each time.
+    /// - Parameter length: Receives the encoded length of the value. Returning a tuple would be slow, because the
+    ///   runtime would look up the generic tuple's type metadata on every call.
     private static func read<Value: Codable>(
         _ type: Value.Type, from bytes: UnsafeRawBufferPointer, strictly: Bool, _ unknown: WireReader.UnknownFields,
         takesNullForAbsent: Bool, length: inout Int
@@ -106,10 +107,11 @@ enum CodedValue {
         )
     }
 
-    /// Returns the error for a command with parts that its type has not decoded.
+    /// Returns the error for a command with fields or elements that its type has not decoded.
     ///
-    /// Unlike a query, a command is refused even if those parts are only constants. Members that run release 0.4 would
-    /// halt at such a command, and a replay must still skip the unchecked entries that earlier releases skipped.
+    /// Unlike a query, a command is rejected even if those fields are constants, which the type encodes but never
+    /// decodes. Members that run release 0.4 would halt at such a command. A log replay must also keep skipping such
+    /// commands in entries that no leader validated, as earlier releases did.
     @inline(never)
     private static func refusal<Value: Codable>(ofCommand value: Value, in source: ValueSource) -> WireError {
         let unknown = unknownParts(in: source, of: value, except: [])
@@ -122,7 +124,8 @@ enum CodedValue {
                 + "Make a `let` with a value a computed property, or omit it from CodingKeys")
     }
 
-    /// Refuses or reports the parts that a type has not read.
+    /// Handles fields and elements that `Value` has not decoded. Throws if `unknown` is `.refused`. Otherwise, records
+    /// the fields in `LostFields.current` if a snapshot is being restored.
     @inline(never)
     static func handleUnread<Value: Codable>(
         in source: ValueSource, of value: Value, _ unknown: WireReader.UnknownFields
@@ -134,7 +137,8 @@ enum CodedValue {
         for part in parts { lost?.add(part.name, description: part.description) }
     }
 
-    /// Returns the parts of `source` that the type of `value` neither decodes nor encodes.
+    /// Returns the fields and elements in `source` that the type of `value` neither decodes nor encodes, except for the
+    /// names in `dropped`.
     static func unknownParts(
         in source: ValueSource, of value: some Codable, except dropped: Set<String>
     ) -> [ValueSource.UnreadPart] {
@@ -142,9 +146,10 @@ enum CodedValue {
         return source.unreadParts(except: dropped.union(namesOnlyWritten(by: value)))
     }
 
-    /// The fields that a type writes and never reads, such as constants. They are not unknown to it.
+    /// Returns the names of the fields that `Value` encodes but never decodes, such as constants. These fields are not
+    /// reported as unknown.
     private static func namesOnlyWritten<Value: Codable>(by value: Value) -> [String] {
-        // A value that can't be written and read again has no such fields.
+        // If the value cannot be encoded and decoded again, assume that it has no encode-only fields.
         let names = try? write(value) { bytes -> [String] in
             guard let source = try? open(bytes, for: Value.self, countsUnread: true) else { return [] }
             defer { source.close() }

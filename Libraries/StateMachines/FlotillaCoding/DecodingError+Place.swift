@@ -1,15 +1,17 @@
-/// Where a value could not be read. It travels as the underlying error of a `DecodingError`.
+/// The location at which decoding failed, stored as the underlying error of a `DecodingError`.
 ///
-/// The names of the fields around it are looked up only if the error ends the reading: a type may catch many errors.
+/// Only the byte offset is recorded. The path of field names is computed later, and only if the error aborts decoding,
+/// because an `init(from:)` may catch many errors.
 struct ErrorPlace: Error {
-    /// Where the value starts.
+    /// The byte offset of the value that could not be decoded.
     var position: Int
-    /// The innermost type that was being read.
+    /// The innermost type that was being decoded.
     var type: (any Any.Type)?
 }
 
 extension Error {
-    /// The same error with its place. A place further inside is kept.
+    /// Returns this error with an `ErrorPlace` attached, if the error is a `DecodingError`. Keeps a location that a
+    /// more deeply nested value has already attached.
     @inline(never)
     func placed(at position: Int, in type: any Any.Type) -> any Error {
         guard let error = self as? DecodingError, let old = error.context else { return self }

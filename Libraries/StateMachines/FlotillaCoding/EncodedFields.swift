@@ -1,6 +1,6 @@
 /// The top-level fields of an encoded value, which can be selected and combined without decoding their values.
 struct EncodedFields {
-    /// The bytes of a field are its encoded name, followed by its encoded value.
+    /// The fields in encoded order. `bytes` holds the field's encoded name, followed by its encoded value.
     private var fields: [(name: String, bytes: ArraySlice<UInt8>)] = []
 
     /// Splits an encoded value into its fields, and throws if the value does not consist of fields.
@@ -20,7 +20,8 @@ struct EncodedFields {
 
     var names: Set<String> { Set(fields.map(\.name)) }
 
-    /// Encodes a value that has only the named fields, and all fields of `others`. No name may occur in both.
+    /// Returns the encoding of a value that has the fields in `names` and all fields of `others`. No name may occur in
+    /// both `names` and `others`.
     func encode(only names: Set<String>, adding others: EncodedFields? = nil) -> [UInt8] {
         let parts = (fields.filter { names.contains($0.name) } + (others?.fields ?? [])).map(\.bytes)
         var head = ScratchList<UInt8>()

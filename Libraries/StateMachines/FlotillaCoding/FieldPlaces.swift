@@ -1,9 +1,10 @@
-/// Where the fields of a container are.
+/// The byte offsets of the fields of an encoded CBOR map, for looking up fields by name.
 struct FieldPlaces {
-    /// Where the container starts.
+    /// The byte offset of the map.
     let start: Int
     private let count: Int
-    /// How far behind `start` each field is. Most types have no more, and then nothing is allocated for them.
+    /// The offset of each field relative to `start`, if the map has at most eight fields. Inline storage avoids an
+    /// allocation for most types. Larger maps use `far`.
     private var near = SIMD8<UInt32>()
     private var far: FarPlaces?
 
@@ -19,14 +20,15 @@ struct FieldPlaces {
         }
         for index in 0..<count {
             near[index] = UInt32(position - start)
-            // Nobody needs to know where the last one ends, which may be long.
+            // Do not scan the last field, which may be long, because its end offset is not needed.
             if index < count - 1 { position = try source.end(of: try source.end(of: position)) }
         }
     }
 
-    /// The names of those fields that the type may have, in order.
+    /// Returns the keys of the map in encoded order, omitting names that are not a valid `Key`.
     func names<Key: CodingKey>(in source: ValueSource) -> [Key] {
-        // An array of a generic type that grows looks up its own type several times.
+        // Allocate the full capacity first, because growing an array of a generic type looks up type metadata several
+        // times.
         [Key](unsafeUninitializedCapacity: count) { names, found in
             for index in 0..<count {
                 let name = String(decoding: source.name(at: place(index)), as: UTF8.self)
@@ -37,7 +39,8 @@ struct FieldPlaces {
         }
     }
 
-    /// Where the value of a field starts; `nil` when there is no such field. Whoever asks for one knows it: it counts as read.
+    /// Returns the offset of the value of the field `name`, or `nil` if there is no such field. Marks the field as
+    /// read, so that it is not reported as unknown.
     func value(of name: String, in source: ValueSource) -> Int? {
         var name = name
         return name.withUTF8 { name in
@@ -48,7 +51,7 @@ struct FieldPlaces {
         }
     }
 
-    /// How many bytes stand before a name of this length.
+    /// Returns the length of the CBOR head that precedes a field name of `count` bytes.
     private static func headBytes(ofName count: Int) -> Int {
         count < 24 ? 1 : count < 1 << 8 ? 2 : count < 1 << 16 ? 3 : 5
     }
@@ -61,10 +64,11 @@ struct FieldPlaces {
     }
 }
 
-/// The places of many fields, such as those of a dictionary.
+/// The byte offsets of the fields of a large map, such as a dictionary, stored on the heap for binary search.
 final class FarPlaces {
     let places: [Int]
-    /// The field behind the one that was asked for last: they mostly are asked for in order.
+    /// The index after the field that was found last. The next search starts here, because fields are usually requested
+    /// in order.
     private var next = 0
 
     init(_ source: ValueSource, at start: Int, count: Int) throws {
@@ -95,14 +99,15 @@ final class FarPlaces {
 }
 
 extension ValueSource {
-    /// The name of the field that begins there.
+    /// Returns the UTF-8 bytes of the name of the field at offset `place`.
     @inline(__always)
     func name(at place: Int) -> UnsafeBufferPointer<UInt8> {
-        // Whoever has kept a container for longer than its value is read finds none.
+        // Return an empty name if the source is closed, which happens if a type keeps its container after decoding.
         (try? content(of: .text, at: place)) ?? UnsafeBufferPointer(start: nil, count: 0)
     }
 
-    /// Negative, zero or positive as a name comes before that of a field, is the same, or comes after it.
+    /// Compares `name` with the name of the field at offset `place`, by length and then by bytes. Returns a negative
+    /// number if `name` sorts first, zero if the names are equal, and a positive number otherwise.
     @inline(__always)
     func compare(_ name: UnsafeBufferPointer<UInt8>, toNameAt place: Int) -> Int {
         let other = self.name(at: place)

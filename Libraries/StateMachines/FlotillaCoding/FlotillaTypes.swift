@@ -1,7 +1,8 @@
 import FlotillaMachine
 import FlotillaWire
 
-// What the state of a machine often holds. Names are texts, everything else is a number.
+// Conformances for Flotilla types that often appear in a state machine's state. Names are encoded as strings, and all
+// other types as integers.
 
 extension NodeName: FlotillaCodable {
     public init(from decoder: any Decoder) throws {
@@ -79,7 +80,7 @@ extension Encoder {
 }
 
 extension Decoder {
-    /// Reads a text that must obey a rule.
+    /// Decodes a string and converts it to a name with `check`. Throws a `DecodingError` if the name is invalid.
     fileprivate func name<Name>(_ check: (String) throws(NameError) -> Name) throws -> Name {
         let container = try singleValueContainer()
         let text = try container.decode(String.self)

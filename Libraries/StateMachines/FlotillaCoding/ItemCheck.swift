@@ -1,17 +1,17 @@
 import FlotillaWire
 
-/// Looks through the bytes of one value before anything is made of it: whether they are deterministic CBOR, with no length beyond
-/// their end. Whoever reads them afterwards need not ask again.
+/// Validates the bytes of one value before decoding. The bytes must be deterministic CBOR, and no length may extend
+/// past the end of the input. The decoder relies on these checks and does not repeat them.
 struct ItemCheck {
     private let bytes: UnsafeRawBufferPointer
-    /// How many fields and elements there are in all containers.
+    /// The total number of map fields and list elements in the items validated so far, at all nesting levels.
     private(set) var partCount = 0
 
     init(_ bytes: UnsafeRawBufferPointer) { self.bytes = bytes }
 
-    /// Where the item ends that begins at a position.
+    /// Validates the CBOR item at offset `start`, and returns the offset just past the item.
     ///
-    /// - Parameter depth: how many containers there are around it.
+    /// - Parameter depth: The number of containers that enclose the item.
     mutating func end(of start: Int, depth: Int = 0) throws(WireError) -> Int {
         var position = start
         let (kind, number) = try head(&position)
@@ -58,9 +58,10 @@ struct ItemCheck {
         bytes[left].lexicographicallyPrecedes(bytes[right])
     }
 
-    /// A length or a count that the bytes that are left can hold.
+    /// Returns the length or element count `number`. Throws if the bytes after `position` cannot hold that many
+    /// elements.
     ///
-    /// - Parameter size: how many bytes each takes at least.
+    /// - Parameter size: The minimum encoded size of one element, in bytes.
     @inline(__always)
     private func length(_ number: UInt64, of size: Int, from position: Int) throws(WireError) -> Int {
         let left = bytes.count - position
@@ -73,7 +74,8 @@ struct ItemCheck {
         WireError(.truncated, "a length of \(length) where \(left) bytes are left")
     }
 
-    /// Takes the first byte of an item, and the number that belongs to it.
+    /// Validates the head of the CBOR item at `position`, and advances past the head. Returns the item's major type and
+    /// its argument, which is a value, a length or a count.
     @inline(__always)
     private func head(_ position: inout Int) throws(WireError) -> (kind: ItemKind, number: UInt64) {
         guard position < bytes.count else { throw WireError(.truncated, "a value ends too early") }
@@ -87,7 +89,8 @@ struct ItemCheck {
         return (kind, try number(after: first, &position))
     }
 
-    /// Takes the number that follows the first byte of an item.
+    /// Reads the 1, 2, 4 or 8 argument bytes that follow the initial byte `first` of a CBOR item. Throws unless the
+    /// argument has its shortest encoding.
     private func number(after first: UInt8, _ position: inout Int) throws(WireError) -> UInt64 {
         let (kind, low) = (ItemKind(of: first), first & 31)
         guard ItemKind.numberFollows.contains(low) else { throw unknown(first) }
@@ -113,7 +116,8 @@ struct ItemCheck {
 }
 
 extension UnsafeRawBufferPointer {
-    /// A number of 1, 2, 4 or 8 bytes, the highest first. There must be so many.
+    /// Returns the big-endian integer of `size` bytes (1, 2, 4 or 8) at `position`. The bytes must be within the
+    /// buffer.
     func number(at position: Int, size: Int) -> UInt64 {
         switch size {
         case 1: UInt64(self[position])

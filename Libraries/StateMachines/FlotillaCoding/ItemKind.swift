@@ -1,5 +1,5 @@
-/// What an item of CBOR is, as the upper three bits of its first byte say (RFC 8949, section 3.1). The lower five hold a
-/// number, or say in how many bytes it follows.
+/// The major type of a CBOR item, stored in the upper three bits of its initial byte (RFC 8949, section 3.1). The lower
+/// five bits hold the item's argument, or the number of argument bytes that follow.
 enum ItemKind: UInt8 {
     case unsigned = 0
     case negative = 1
@@ -10,30 +10,30 @@ enum ItemKind: UInt8 {
     case tag = 6
     case simple = 7
 
-    /// The kind of the item that begins with a byte.
+    /// Extracts the major type from the initial byte of a CBOR item.
     @inline(__always)
     init(of first: UInt8) {
-        // Three bits have no other value.
+        // The fallback is never used, because all eight values of three bits are cases.
         self = ItemKind(rawValue: first >> 5) ?? .simple
     }
 
-    /// Lower five bits that say that the number follows in 1, 2, 4 or 8 bytes.
+    /// The values of an initial byte's lower five bits which indicate that an argument of 1, 2, 4 or 8 bytes follows.
     static let numberFollows: ClosedRange<UInt8> = 24...27
 
-    /// The first byte of an item, which here is the only one.
+    /// The one-byte CBOR encodings of `false`, `true` and null.
     static let no: UInt8 = 0xf4
     static let yes: UInt8 = 0xf5
     static let null: UInt8 = 0xf6
-    /// No reader takes it.
+    /// CBOR's `undefined`, which marks a value that could not be encoded. The decoder always rejects this byte.
     static let undefined: UInt8 = 0xf7
-    /// The first byte of a number with a fraction, by how many bytes follow.
+    /// The initial bytes of half-, single- and double-precision floating-point numbers.
     static let half: UInt8 = 0xf9
     static let single: UInt8 = 0xfa
     static let double: UInt8 = 0xfb
 }
 
 extension ScratchList<UInt8> {
-    /// Appends the first byte of an item and its number, in as few bytes as it takes.
+    /// Appends the head of a CBOR item with the major type `kind` and the argument `number`, in the shortest encoding.
     @inline(__always)
     mutating func append(_ kind: ItemKind, _ number: UInt64) {
         let kind = kind.rawValue << 5
@@ -42,7 +42,7 @@ extension ScratchList<UInt8> {
         append(kind | (24 + power), number, size: 1 << Int(power))
     }
 
-    /// Appends a byte and the last bytes of a number, the highest first.
+    /// Appends the initial byte `first`, followed by the low `size` bytes of `number` in big-endian order.
     mutating func append(_ first: UInt8, _ number: UInt64, size: Int) {
         append(first)
         for shift in stride(from: 8 * (size - 1), through: 0, by: -8) {

@@ -1,9 +1,9 @@
-/// Gives a type the values of a list, or the numbers that bytes are.
+/// The unkeyed decoding container for a CBOR array, or for a byte string, whose elements are decoded as `UInt8`.
 struct ListDecoder: UnkeyedDecodingContainer {
     private let source: ValueSource
     private let total: Int
     private let isOfBytes: Bool
-    /// Where the next value starts.
+    /// The byte offset of the next element.
     private var position: Int
     private(set) var currentIndex = 0
 
@@ -26,7 +26,7 @@ struct ListDecoder: UnkeyedDecodingContainer {
         return true
     }
 
-    /// A value that can't be read stays the next one: it may be of another type.
+    /// Decodes the next element. Does not advance if decoding fails, so that the caller can retry with another type.
     mutating func decode<Value: Decodable>(_ type: Value.Type) throws -> Value {
         let end = try endOfNext()
         let value = isOfBytes ? try byte(as: type) : try source.value(type, at: position)

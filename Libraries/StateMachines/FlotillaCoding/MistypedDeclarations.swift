@@ -8,8 +8,9 @@ import HashTreeCollections
     import Foundation
 #endif
 
-// The types that the probes of `CodableMachine` recognise; see CodableMachine+IgnoredDeclarations.swift. The type of a
-// requirement's default implementation must not conform, or the compiler's inference can become ambiguous.
+// The wrong types that `CodableMachine` can detect in a state machine's declarations; see
+// CodableMachine+IgnoredDeclarations.swift. The type of a requirement's default implementation must not conform to
+// these protocols, or the compiler's inference can become ambiguous.
 
 /// A type that an application may declare instead of `ClosedRange<MachineVersion>`.
 public protocol _MistypedVersions {}
@@ -22,7 +23,7 @@ public protocol _MistypedNumber: _MistypedVersions, _MistypedKey {}
 /// A type that an application may declare instead of `Set<String>`.
 public protocol _MistypedNames {}
 
-// `Never` means that the state machine has no such declaration.
+// The compiler infers `Never` if the state machine has no mistyped declaration, so `Never` must conform.
 extension Never: _MistypedNumber, _MistypedDeadlines, _MistypedNames {}
 
 extension Int: _MistypedNumber {}

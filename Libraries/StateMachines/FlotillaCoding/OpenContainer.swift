@@ -1,15 +1,17 @@
-/// A place for one value that is being written, with what belongs there. Positions are those of `ValueWriter`'s lists.
+/// The bookkeeping for one value or nested container that is still being encoded. Element indexes refer to
+/// `ValueWriter.elements`.
 struct OpenContainer {
     enum Kind {
-        /// Nothing was written yet; a type without any fields leaves it so.
+        /// Nothing has been encoded yet. A type that encodes nothing stays in this state, and is written as an empty
+        /// map.
         case nothing
-        /// One value, which is no container.
+        /// A single value, written through a single-value container.
         case value
         case map
         case list
-        /// A list whose order means nothing.
+        /// An unordered list, whose elements are sorted to make the encoding deterministic.
         case set
-        /// The same, but of keys and values in turns.
+        /// An unordered list of alternating keys and values, whose pairs are sorted to make the encoding deterministic.
         case pairs
 
         var isSorted: Bool {
@@ -20,33 +22,35 @@ struct OpenContainer {
         }
     }
 
-    /// Stands for no element and no container.
+    /// The sentinel index that means "no element" or "no container".
     static let none = -1
 
-    /// The type whose value it is.
+    /// The type that is being encoded, or `Void` for a nested container.
     var type: any Any.Type
     var kind = Kind.nothing
-    /// How many values it has; of a map, how many fields.
+    /// The number of values in a list, or the number of fields in a map.
     var count = 0
     var first = none
     var last = none
-    /// Whether it has nothing but bytes that came as such.
+    /// Whether the list contains only raw bytes from `encode(contentsOf:)`, and is therefore written as a CBOR byte
+    /// string.
     var isOfBytes = false
 
     init(type: any Any.Type) { self.type = type }
 }
 
-/// What belongs to a container: a field, or a value of a list, or several of these that stand behind each other.
+/// A node in the linked list of a container's contents. Covers one field, one list value, or several adjacent list
+/// values.
 struct Element {
-    /// Where its bytes are.
+    /// The range of the element's bytes in `ValueWriter.bytes`.
     var start: Int
     var end: Int
-    /// The first eight of them, which mostly tell already what comes first.
+    /// The element's first eight bytes as a big-endian integer, which is enough for most comparisons during sorting.
     var beginning: UInt64 = 0
-    /// The next element of the same container.
+    /// The index of the next element of the same container, or `OpenContainer.none`.
     var next = OpenContainer.none
-    /// The container that follows behind the bytes.
+    /// The index of the nested container whose encoding follows the element's bytes, or `OpenContainer.none`.
     var inner = OpenContainer.none
-    /// Whether the bytes are no values, but each stands for a number.
+    /// Whether the element's bytes are raw `UInt8` values instead of encoded CBOR items.
     var isRaw = false
 }

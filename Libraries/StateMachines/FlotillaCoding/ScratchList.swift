@@ -1,5 +1,5 @@
-/// A list of plain values with a single owner. Unlike `Array`, it need not check at each change whether its memory is shared.
-/// Those checks would be a third of what it costs to write a short value.
+/// A growable, non-copyable array of trivial values. Unlike `Array`, the list needs no copy-on-write check on each
+/// mutation. Those checks would account for a third of the time to encode a short value.
 struct ScratchList<Value: BitwiseCopyable>: ~Copyable {
     private var base = UnsafeMutablePointer<Value>.allocate(capacity: 16)
     private var capacity = 16
@@ -7,10 +7,10 @@ struct ScratchList<Value: BitwiseCopyable>: ~Copyable {
 
     deinit { base.deallocate() }
 
-    /// How many bytes of memory it holds.
+    /// The size of the allocated storage, in bytes.
     var reservedBytes: Int { capacity * MemoryLayout<Value>.stride }
 
-    /// The values, valid until the next one is appended.
+    /// A pointer to all values, which is valid until the next append.
     var values: UnsafeMutableBufferPointer<Value> { UnsafeMutableBufferPointer(start: base, count: count) }
 
     subscript(position: Int) -> Value {
@@ -18,7 +18,7 @@ struct ScratchList<Value: BitwiseCopyable>: ~Copyable {
         @inline(__always) unsafeMutableAddress { address(of: position) }
     }
 
-    /// Some of the values, valid until the next one is appended.
+    /// Returns a pointer to the values in `range`, which is valid until the next append.
     @inline(__always)
     subscript(range: Range<Int>) -> UnsafeBufferPointer<Value> {
         precondition(range.lowerBound >= 0 && range.upperBound <= count, "a range beyond the end of a list")
@@ -32,7 +32,9 @@ struct ScratchList<Value: BitwiseCopyable>: ~Copyable {
         count += 1
     }
 
-    /// - Parameter others: must not be part of this list.
+    /// Appends the values in a buffer.
+    ///
+    /// - Parameter others: The values to append. The buffer must not point into this list, which may be reallocated.
     @inline(__always)
     mutating func append(contentsOf others: UnsafeBufferPointer<Value>) {
         guard let source = others.baseAddress else { return }
@@ -46,7 +48,7 @@ struct ScratchList<Value: BitwiseCopyable>: ~Copyable {
         for value in others { append(value) }
     }
 
-    /// Removes the values from a position on, and keeps their memory.
+    /// Removes all values at or after `position`, and keeps the allocated capacity.
     @inline(__always)
     mutating func remove(from position: Int) {
         precondition(position >= 0 && position <= count, "a position beyond the end of a list")

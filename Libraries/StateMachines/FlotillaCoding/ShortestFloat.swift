@@ -1,7 +1,7 @@
-/// A number with a fraction, in the fewest bytes from which the same comes back to the last bit. So 0.0 and -0.0 differ,
-/// though they are equal: a machine that divides by them must come to the same after a restart.
+/// Encodes a floating-point number in the shortest CBOR format that preserves every bit. In particular, 0.0 and -0.0
+/// have different encodings, because a state machine that divides by them must get the same result after a restart.
 enum ShortestFloat {
-    /// Appends a number.
+    /// Appends `number` in the shortest lossless format: half, single or double precision.
     static func append(_ number: Double, to bytes: inout ScratchList<UInt8>) {
         guard let single = single(of: number) else {
             return bytes.append(ItemKind.double, number.bitPattern, size: 8)
@@ -13,9 +13,10 @@ enum ShortestFloat {
         }
     }
 
-    /// The number of which these are the bytes; `nil` when fewer would do.
+    /// Decodes the floating-point number with the bit pattern `bits`. Returns `nil` if the number has a shorter
+    /// encoding.
     ///
-    /// - Parameter first: one of `ItemKind.half`, `single` and `double`.
+    /// - Parameter first: The initial byte of the item: `ItemKind.half`, `single` or `double`.
     static func number(_ first: UInt8, _ bits: UInt64) -> Double? {
         switch first {
         case ItemKind.half: return double(ofHalf: UInt16(truncatingIfNeeded: bits))
@@ -28,31 +29,31 @@ enum ShortestFloat {
         }
     }
 
-    /// The same as a `Float`; `nil` when that has too few bits.
+    /// Converts `number` to `Float`, or returns `nil` if the conversion would lose precision.
     static func float(_ number: Double) -> Float? { single(of: number).map { Float(bitPattern: $0) } }
 
-    // MARK: Shorter
+    // MARK: Narrowing conversions
 
-    /// The bits of the `Float` that is the same; `nil` when there is none.
+    /// Returns the single-precision bit pattern of `number`, or `nil` if single precision cannot represent it exactly.
     private static func single(of number: Double) -> UInt32? {
         guard number.isNaN else {
             let single = Float(number)
             return Double(single) == number ? single.bitPattern : nil
         }
-        // What is no number keeps its bits too.
+        // Convert a NaN by hand, to preserve its sign and payload bits.
         let bits = number.bitPattern
         guard bits & 0x1fff_ffff == 0 else { return nil }
         return UInt32(bits >> 63) << 31 | 0x7f80_0000 | UInt32(bits >> 29 & 0x7f_ffff)
     }
 
-    /// The bits of the number of 16 bits that is the same as a `Float`; `nil` when there is none.
+    /// Converts a single-precision bit pattern to half precision, or returns `nil` if the conversion would lose bits.
     private static func half(of bits: UInt32) -> UInt16? {
         let sign = UInt16(bits >> 31) << 15
         let (exponent, fraction) = (Int(bits >> 23 & 0xff) - 127, bits & 0x7f_ffff)
         switch exponent {
         case -127: return fraction == 0 ? sign : nil
         case -24 ... -15:
-            // Below the usual range a number is a multiple of 2 to the power of -24.
+            // In this range, a half-precision number is subnormal, and must be a multiple of 2 to the power of -24.
             let (whole, shift) = (fraction | 0x80_0000, UInt32(-1 - exponent))
             return whole & (1 << shift - 1) == 0 ? sign | UInt16(whole >> shift) : nil
         case -14...15:
@@ -62,7 +63,7 @@ enum ShortestFloat {
         }
     }
 
-    // MARK: Longer
+    // MARK: Widening conversions
 
     private static func double(ofSingle bits: UInt32) -> Double {
         let single = Float(bitPattern: bits)

@@ -1,9 +1,10 @@
 import FlotillaMachine
 import FlotillaWire
 
-// What commands, replies, queries and answers often are, by themselves or in a list.
+// Conformances for standard library types that are often used as commands, replies, queries and query results.
 //
-// Add no type of another module here: programs may have conformances of their own. See FlotillaFoundation.
+// Do not add types from other modules here, because applications may declare conflicting conformances. See
+// FlotillaFoundation.
 
 extension Bool: FlotillaCodable {}
 extension Double: FlotillaCodable {}

@@ -12,17 +12,19 @@ struct StateDecoder<State: CodableMachine> {
 
     private let initial: State
     private var bytes: [UInt8]
-    /// The fields in `bytes` that came from the initial state.
+    /// The names of the fields that the snapshot lacked, and that were added to `bytes` from the initial state.
     private var addedNames: Set<String> = []
 
-    /// - Parameter initial: the result of `init(configuration:)`.
+    /// Creates a decoder for the snapshot in `bytes`.
+    ///
+    /// - Parameter initial: The result of `init(configuration:)`, which supplies the values of missing fields.
     init(_ bytes: consuming [UInt8], initial: State) {
         self.bytes = bytes
         self.initial = initial
     }
 
     mutating func decode() throws(WireError) -> State {
-        // Each repetition adds at least one field of the initial state, so the loop ends.
+        // The loop terminates because each iteration adds at least one more field of the initial state.
         while true {
             do {
                 return try CodedValue.withSource(of: bytes, for: State.self, decode(from:))
@@ -49,7 +51,8 @@ struct StateDecoder<State: CodableMachine> {
         return state
     }
 
-    /// A missing field together with an unknown field indicates a rename, where a default value would replace real data.
+    /// Throws if a snapshot that lacked a field also has an unknown field. That combination indicates a renamed field,
+    /// whose data the default value would replace.
     private func rejectRenamedField(in source: ValueSource, of state: State) throws(WireError) {
         let dropped = State.droppedFields.union(LostFields.current?.dropped ?? [])
         guard let unknown = CodedValue.unknownParts(in: source, of: state, except: dropped).first else { return }
@@ -61,7 +64,7 @@ struct StateDecoder<State: CodableMachine> {
     }
 
     private mutating func addInitialValues(for missing: MissingField) throws(WireError) {
-        // The error below also applies to an initial state that cannot be encoded as fields.
+        // Report the field as missing also if the initial state cannot be encoded as a map of fields.
         guard let defaults = try? EncodedFields(CodedValue.write(initial) { [UInt8]($0) }),
             let stored = try? EncodedFields(bytes), defaults.names.subtracting(stored.names).contains(missing.name)
         else {
@@ -94,7 +97,7 @@ struct StateDecoder<State: CodableMachine> {
 private struct MissingField: Error {
     let name: String
 
-    /// Returns `nil` if the decoding error has any other cause.
+    /// Extracts the name of a missing top-level field from a decoding error. Returns `nil` for any other error.
     init?(_ error: any Error) {
         guard case DecodingError.keyNotFound(let key, let context) = error,
             (context.underlyingError as? ErrorPlace)?.position == 0

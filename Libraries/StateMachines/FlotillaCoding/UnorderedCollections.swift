@@ -1,18 +1,20 @@
 import HashTreeCollections
 
-/// What `Codable` writes in the order in which it happens to be in memory, which differs from process to process.
+/// A collection that `Codable` encodes in hash order, which differs between processes. The encoder sorts the elements
+/// of such a collection to make the encoding deterministic.
 protocol Unordered {
     static var kindOfList: OpenContainer.Kind { get }
 }
 
 extension Unordered where Self: Encodable {
-    /// Writes the collection in the place of the type that wraps it.
+    /// Encodes the collection directly into the encoder of a wrapper type, and makes sure that the elements are sorted.
     fileprivate func encodeInPlace(to encoder: any Encoder) throws {
-        // The writer knows only the type of the wrapper, and a set calls an encoder exactly as an array does.
+        // Record the collection's type, so that the writer sorts the elements. The writer otherwise knows only the
+        // wrapper's type, and cannot tell a set's calls from an array's calls.
         if let encoder = encoder as? ValueEncoder, encoder.writer.containers[encoder.place].kind == .nothing {
             encoder.writer.containers[encoder.place].type = Self.self
         }
-        // This is the method of the standard library.
+        // This call is not recursive: in this generic context, it resolves to the standard library's `encode(to:)`.
         try encode(to: encoder)
     }
 }
@@ -28,7 +30,8 @@ extension Set where Element: Encodable {
     public func encode(to encoder: any Encoder) throws { try encodeInPlace(to: encoder) }
 }
 
-/// A dictionary is a list only if its keys are neither texts nor numbers. Otherwise it is written as fields.
+/// The standard library encodes a dictionary as a list of pairs only if its keys are neither strings nor integers.
+/// Other dictionaries are encoded as maps, which are always sorted.
 extension Dictionary: Unordered {
     static var kindOfList: OpenContainer.Kind { .pairs }
 }

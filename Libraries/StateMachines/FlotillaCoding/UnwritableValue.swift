@@ -1,6 +1,7 @@
-/// The reason why a value cannot be encoded, and the place of the value.
+/// An encoding error, with the reason and the path to the value that could not be encoded.
 struct UnwritableValue: Error, CustomStringConvertible {
-    /// The path to a deeply nested value is long and repetitive, so the description shows only its beginning.
+    /// The maximum number of path components in `description`. The path to a deeply nested value is long and
+    /// repetitive.
     private static let shownNamesMax = 6
 
     var reason: String

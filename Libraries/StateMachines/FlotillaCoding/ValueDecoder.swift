@@ -1,10 +1,11 @@
-/// What a type reads itself from.
+/// The `Decoder` that is passed to a type's `init(from:)` to decode one CBOR value.
 struct ValueDecoder: Decoder {
     let source: ValueSource
-    /// Where its value starts.
+    /// The byte offset of the value in `source`.
     let start: Int
 
-    /// Nobody is told where it is. Errors get their place while they come back, see `ErrorPlace`.
+    /// Always empty. Instead of tracking a path, the decoder attaches an `ErrorPlace` to an error as the error
+    /// propagates.
     var codingPath: [any CodingKey] { [] }
     var userInfo: [CodingUserInfoKey: Any] { [:] }
 
@@ -17,7 +18,8 @@ struct ValueDecoder: Decoder {
     func singleValueContainer() -> any SingleValueDecodingContainer { SingleValueDecoder(source: source, start: start) }
 }
 
-/// Gives a type its fields. One method serves for all types of values: the compiler makes one of it for each that is known.
+/// The keyed decoding container for a CBOR map. One generic `decode` method covers all value types, and the compiler
+/// specialises the method for each primitive type.
 struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
     let source: ValueSource
     let fields: FieldPlaces
@@ -34,7 +36,8 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
         try source.value(type, at: try place(of: key))
     }
 
-    /// An optional of an optional leaves `nil` out and writes `.some(nil)` as null, so the two can be told apart.
+    /// Decodes an optional field. For a field of type `T??`, an absent field is decoded as `nil` and a null as
+    /// `.some(nil)`, unless `takesNullForAbsent` is set.
     func decodeIfPresent<Value: Decodable>(_ type: Value.Type, forKey key: Key) throws -> Value? {
         guard let place = fields.value(of: key.stringValue, in: source) else { return nil }
         if source.isNull(at: place), source.takesNullForAbsent || !(type is any AnyOptional.Type) { return nil }
@@ -76,7 +79,7 @@ struct FieldsDecoder<Key: CodingKey>: KeyedDecodingContainerProtocol {
 private protocol AnyOptional {}
 extension Optional: AnyOptional {}
 
-/// Gives a type the value in its place.
+/// The single-value decoding container for the CBOR item at offset `start`.
 struct SingleValueDecoder: SingleValueDecodingContainer {
     let source: ValueSource
     let start: Int

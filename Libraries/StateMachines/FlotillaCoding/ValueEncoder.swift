@@ -1,12 +1,12 @@
-/// What a type writes itself to.
+/// The `Encoder` that is passed to a type's `encode(to:)` to encode one value as CBOR.
 struct ValueEncoder: Encoder {
     let writer: ValueWriter
-    /// Where its value is to be.
+    /// The index in `writer.containers` of the container that receives the value.
     let place: Int
-    /// How many containers there are around it.
+    /// The number of containers that enclose the value.
     let depth: Int
 
-    /// Nobody is told where it is: that would cost more than the value.
+    /// Always empty, because tracking the path would take longer than encoding the value.
     var codingPath: [any CodingKey] { [] }
     var userInfo: [CodingUserInfoKey: Any] { [:] }
 
@@ -25,11 +25,12 @@ struct ValueEncoder: Encoder {
     }
 }
 
-/// Takes the fields of a type. One method serves for all types of values: the compiler makes one of it for each that is known.
+/// The keyed encoding container, which writes a CBOR map. One generic `encode` method covers all value types, and the
+/// compiler specialises the method for each primitive type.
 struct FieldsEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
     let writer: ValueWriter
     let place: Int
-    /// How many containers there are around its values.
+    /// The nesting depth of the map's values.
     let depth: Int
 
     var codingPath: [any CodingKey] { [] }
@@ -72,11 +73,11 @@ struct FieldsEncoder<Key: CodingKey>: KeyedEncodingContainerProtocol {
     }
 }
 
-/// Takes the values of a list.
+/// The unkeyed encoding container, which writes a CBOR array or byte string.
 struct ListEncoder: UnkeyedEncodingContainer {
     let writer: ValueWriter
     let place: Int
-    /// How many containers there are around its values.
+    /// The nesting depth of the list's elements.
     let depth: Int
 
     var codingPath: [any CodingKey] { [] }
@@ -88,7 +89,7 @@ struct ListEncoder: UnkeyedEncodingContainer {
         writer.close(from: start, in: place)
     }
 
-    /// `Data` comes so, among others.
+    /// Appends a sequence of raw bytes in one step. `Data`, for example, encodes itself through this method.
     mutating func encode<Bytes: Sequence>(contentsOf bytes: Bytes) throws where Bytes.Element == UInt8 {
         writer.append(raw: bytes, to: place)
     }
@@ -113,7 +114,7 @@ struct ListEncoder: UnkeyedEncodingContainer {
     }
 }
 
-/// Takes one value in the place of a type.
+/// The single-value encoding container, which writes one value without an enclosing map or array.
 struct SingleValueEncoder: SingleValueEncodingContainer {
     let writer: ValueWriter
     let place: Int

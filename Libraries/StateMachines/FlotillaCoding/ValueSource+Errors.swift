@@ -1,16 +1,18 @@
 import FlotillaWire
 
-/// Says in plain words why a value can't be read. Nothing here runs while reading succeeds.
+/// Builds readable messages for decoding errors. This code is not on the normal decoding path.
 extension ValueSource {
-    /// How many unknown fields an error names.
+    /// The maximum number of unknown fields that an error message lists.
     private static let unknownNamedMax = 3
     private static let unreadPartsMax = 64
-    /// How many bytes of a name an error shows. The key of a dictionary is a name too, and may have any length.
+    /// The maximum length in bytes of a field name in an error message. Dictionary keys are field names too, and can
+    /// have any length.
     static let nameBytesMax = 48
 
-    /// The error for a value that its type has refused.
+    /// Converts an error that was thrown while decoding `type` into a `WireError` that names the location and the
+    /// cause.
     ///
-    /// - Parameter adviceIfMissing: what to do if a field is missing.
+    /// - Parameter adviceIfMissing: Advice to append to the message if a field is missing.
     @inline(never)
     func explain(_ error: any Error, reading type: any Any.Type, adviceIfMissing: String? = nil) -> WireError {
         if let error = error as? WireError { return error }
@@ -24,7 +26,7 @@ extension ValueSource {
         case .keyNotFound(let key, _):
             reason = "\(Self.describe(field: key.stringValue, in: path)) of \(owner) is missing"
             if let adviceIfMissing { reason += ". \(adviceIfMissing)" }
-        // The compiler's code for an enum says so if it knows none of the names.
+        // The synthesised `init(from:)` of an enum throws this error if the encoding names an unknown case.
         case .typeMismatch where reason.hasPrefix("Invalid number of keys"):
             let names = parts(at: place.position).prefix(2).map(\.name)
             if names.count == 1 { reason = "\(owner) has no case '\(names[0])'" }
@@ -34,13 +36,14 @@ extension ValueSource {
         return WireError(.malformed, "\(type) can't be read\(location): \(reason)")
     }
 
-    /// A field or an element that its type has not read.
+    /// A field or a list element that is present in the encoding but was not decoded.
     struct UnreadPart {
         var name: String
         var description: String
     }
 
-    /// The first unread part of each name.
+    /// Returns up to `unreadPartsMax` fields and list elements that were not decoded, except for those in `names`. Each
+    /// name is listed once, with its first occurrence.
     @inline(never)
     func unreadParts(except names: Set<String> = []) -> [UnreadPart] {
         var found: [UnreadPart] = []
@@ -48,7 +51,7 @@ extension ValueSource {
         return found
     }
 
-    /// The error for a value with fields or elements that its type has not read.
+    /// Returns the error for an encoding with fields or list elements that `type` did not decode.
     @inline(never)
     static func explain(_ found: [UnreadPart], of type: any Any.Type) -> WireError {
         let named = found.prefix(unknownNamedMax).map(\.description).joined(separator: ", ")
@@ -56,7 +59,7 @@ extension ValueSource {
             .malformed, "\(type) does not know \(named)\(found.count > Self.unknownNamedMax ? " and more" : "")")
     }
 
-    /// The error for an item of another kind than the type needs.
+    /// Returns the error for a CBOR item at offset `start` that is not of the expected kind.
     @inline(never)
     func mismatch(expected: String, at start: Int) -> any Error {
         guard start < bytes.count else { return mismatch("nothing is left") }
@@ -69,7 +72,8 @@ extension ValueSource {
         return mismatch("expected \(expected), found \(found)")
     }
 
-    /// `Codable` calls the values of a case that have no label `_0`, `_1` and so on, by their position.
+    /// Describes a field for an error message. `Codable` names the unlabelled associated values of an enum case `_0`,
+    /// `_1` and so on, so these fields are described by their position.
     private static func describe(field name: String, in path: [String]) -> String {
         guard name.hasPrefix("_"), let position = UInt8(name.dropFirst()), let owner = path.last else {
             return "the field '\(name)'"
@@ -102,14 +106,15 @@ extension ValueSource {
         return path
     }
 
-    /// A field, or an element of a list.
+    /// A map field or a list element, with its name or index and its byte offsets.
     private struct Part {
         var name: String
         var start: Int
         var value: Range<Int>
     }
 
-    /// The parts of the item at a position, one after the other. Only maps and lists have any.
+    /// Returns the fields of the map or the elements of the list at offset `start`. The sequence is empty for other
+    /// items.
     private func parts(at start: Int) -> some Sequence<Part> {
         var position = start
         // `ItemCheck` has accepted these bytes, so nothing here throws.
@@ -128,7 +133,7 @@ extension ValueSource {
 }
 
 extension ItemKind {
-    /// What errors call an item of this kind.
+    /// The description of this kind of item in error messages.
     var words: String {
         switch self {
         case .unsigned, .negative: "a whole number"

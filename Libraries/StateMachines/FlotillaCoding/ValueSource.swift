@@ -7,21 +7,26 @@ import NIOCore
     import Foundation
 #endif
 
-/// The bytes of one value while it is read. `ItemCheck` has looked through them before, so lengths are not checked again.
+/// The encoded bytes of one value during decoding. `ItemCheck` must have validated the bytes, because this type does
+/// not check lengths again.
 final class ValueSource {
     private(set) var bytes: UnsafeRawBufferPointer
-    /// How many fields and elements nobody has read yet; counted only where all must be.
+    /// The number of fields and list elements that have not been decoded yet. Maintained only if `countsUnread` is set.
     private(set) var unread: Int
     private let countsUnread: Bool
-    /// Which of the first 64 bytes begin a field or an element that was read, a bit for each. Most commands have no more.
+    /// A bitmap over the first 64 byte offsets, in which a set bit marks the start of a decoded field or element. Most
+    /// commands fit into 64 bytes, and so need no allocated bitmap.
     private var firstMarks: UInt64 = 0
-    /// The same of the bytes behind them.
+    /// The continuation of the bitmap `firstMarks`, for byte offsets from 64 on.
     private var marks: [UInt64] = []
     /// Whether a field of type `T??` that holds `.some(nil)` is read as `nil`. Releases before 0.3 did so, and the
     /// commands of their logs must keep their meaning.
     let takesNullForAbsent: Bool
 
-    /// - Parameter unread: how many fields and elements must be read; `nil` where it makes no difference.
+    /// Creates a source over validated bytes.
+    ///
+    /// - Parameter unread: The total number of fields and list elements, or `nil` to skip tracking which ones are
+    ///   decoded.
     init(_ bytes: UnsafeRawBufferPointer, unread: Int?, takesNullForAbsent: Bool) {
         self.takesNullForAbsent = takesNullForAbsent
         self.bytes = bytes
@@ -30,10 +35,11 @@ final class ValueSource {
         if countsUnread, bytes.count > 64 { marks = [UInt64](repeating: 0, count: bytes.count / 64) }
     }
 
-    /// Ends the reading: a decoder that somebody has kept finds nothing any more.
+    /// Drops the pointer to the bytes after decoding, so that a decoder that a type has retained cannot read invalid
+    /// memory.
     func close() { bytes = UnsafeRawBufferPointer(start: nil, count: 0) }
 
-    /// Notes that somebody reads the field or the element that begins there, however often.
+    /// Records that the field or list element at offset `position` has been decoded. Repeated calls have no effect.
     func mark(_ position: Int) {
         guard countsUnread else { return }
         let bit: UInt64 = 1 << UInt64(position % 64)
@@ -47,14 +53,15 @@ final class ValueSource {
         unread -= 1
     }
 
-    /// Whether somebody has read the field or the element that begins there. Known only where all must be read.
+    /// Returns whether the field or list element at offset `position` has been decoded. Requires `countsUnread`.
     func isMarked(_ position: Int) -> Bool {
         (position < 64 ? firstMarks : marks[position / 64 - 1]) & 1 << UInt64(position % 64) != 0
     }
 
     // MARK: Items
 
-    /// Takes the first byte of an item, and the number that belongs to it.
+    /// Reads the head of the CBOR item at `position`, and advances past the head. Returns the item's major type and its
+    /// argument, which is a value, a length or a count.
     @inline(__always)
     func head(_ position: inout Int) throws -> (kind: ItemKind, number: UInt64) {
         guard position < bytes.count else { throw mismatch("nothing is left") }
@@ -67,7 +74,7 @@ final class ValueSource {
         return (ItemKind(of: first), bytes.number(at: position, size: size))
     }
 
-    /// Where the item ends that begins at a position.
+    /// Returns the offset just past the CBOR item at offset `start`, including all nested items.
     func end(of start: Int) throws -> Int {
         var position = start
         var pending = 1
@@ -86,7 +93,8 @@ final class ValueSource {
 
     func isNull(at position: Int) -> Bool { position < bytes.count && bytes[position] == ItemKind.null }
 
-    /// The bytes of a text or of bytes.
+    /// Returns the contents of the text string or byte string at offset `start`. Throws if the item is not of the kind
+    /// `expected`.
     @inline(__always)
     func content(of expected: ItemKind, at start: Int) throws -> UnsafeBufferPointer<UInt8> {
         var position = start
@@ -98,7 +106,7 @@ final class ValueSource {
 
     // MARK: Values
 
-    /// Reads a value.
+    /// Decodes the value at offset `start`, and attaches that location to any decoding error.
     @inline(__always)
     func value<Value: Decodable>(_ type: Value.Type, at start: Int) throws -> Value {
         do { return try read(type, at: start) } catch { throw error.placed(at: start, in: type) }
@@ -106,7 +114,7 @@ final class ValueSource {
 
     @inline(__always)
     private func read<Value: Decodable>(_ type: Value.Type, at start: Int) throws -> Value {
-        // Where the compiler knows the type, it leaves one line of this.
+        // If the compiler knows `Value`, it reduces these type checks to the one matching line.
         if type == String.self { return same(try text(at: start)) }
         if type == Int.self { return same(try integer(at: start) as Int) }
         if type == Bool.self { return same(try bool(at: start)) }
@@ -123,9 +131,10 @@ final class ValueSource {
         if type == Float.self { return same(try float(at: start)) }
         if type == [UInt8].self { return same([UInt8](try content(of: .bytes, at: start))) }
         if type == ByteBuffer.self { return same(ByteBuffer(bytes: try content(of: .bytes, at: start))) }
-        // `Data` would ask for its bytes one by one. It also reads a list of numbers, which is left to it.
+        // Copy a byte string directly, because `Data.init(from:)` decodes one byte at a time. An array of integers
+        // still falls through to `Data.init(from:)`.
         if type == Data.self, let data = try? content(of: .bytes, at: start) { return same(Data(buffer: data)) }
-        // These would ask for themselves without end.
+        // Reject 128-bit integers, because their `init(from:)` would call this method again and recurse infinitely.
         guard type != Int128.self, type != UInt128.self else { throw mismatch("a number has 64 bits at most") }
         return try Value(from: ValueDecoder(source: self, start: start))
     }
@@ -172,7 +181,8 @@ final class ValueSource {
         return float
     }
 
-    // Errors are made in functions of their own. Otherwise each call would make room for them on the stack.
+    // Errors are created in separate, non-inlined functions, so that the decoding functions reserve no stack space for
+    // them.
 
     @inline(never)
     private func mismatch(_ expected: ItemKind, at start: Int) -> any Error {

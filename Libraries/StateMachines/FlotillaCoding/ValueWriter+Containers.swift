@@ -1,6 +1,7 @@
-/// What belongs where.
+/// Tracks which encoded bytes belong to which container.
 extension ValueWriter {
-    /// Has a place hold a container. It may be one already: a class shares it with the one that it inherits from.
+    /// Sets the kind of the container at index `place`. The container may already have that kind, because a class can
+    /// share a container with its superclass. A conflicting kind or excessive nesting sets `failure`.
     func begin(_ kind: OpenContainer.Kind, at place: Int, depth: Int) {
         if depth >= Self.depthMax { failure = Self.tooDeep }
         if containers[place].kind == .nothing {
@@ -10,16 +11,17 @@ extension ValueWriter {
         }
     }
 
-    /// Has a place hold a list.
+    /// Makes the container at index `place` a list, which is sorted later if the encoded type is an unordered
+    /// collection.
     func beginList(at place: Int, depth: Int) {
         let kind = (containers[place].type as? any Unordered.Type)?.kindOfList ?? .list
         begin(kind, at: place, depth: depth)
     }
 
-    /// Has a place within a container hold another.
+    /// Adds a nested container as the next element of the container at index `outer`.
     ///
-    /// - Parameter start: where the name of its field starts; for an element of a list, the end of the bytes.
-    /// - Returns: the place.
+    /// - Parameter start: The offset of the field's encoded name, or `bytes.count` for a list element.
+    /// - Returns: The index of the nested container in `containers`.
     func makePlace(from start: Int, in outer: Int) -> Int {
         let inner = containers.count
         containers.append(OpenContainer(type: Void.self))
@@ -27,7 +29,7 @@ extension ValueWriter {
         return inner
     }
 
-    /// Notes that what was appended since `start` belongs to a container.
+    /// Adds the bytes appended since offset `start` to the container at index `place`, as one field or list value.
     func close(from start: Int, in place: Int) {
         let last = containers[place].last
         if last != OpenContainer.none, joins(last, start, in: containers[place]) {
@@ -38,14 +40,15 @@ extension ValueWriter {
         }
     }
 
-    /// Notes that what was appended since `start` is the only value in a place.
+    /// Records the bytes appended since offset `start` as the single value of the container at index `place`.
     func closeValue(from start: Int, in place: Int) {
         if containers[place].kind != .nothing { failure = "writes two values in the place of one" }
         containers[place].kind = .value
         add(Element(start: start, end: bytes.count), to: place)
     }
 
-    /// Whether a value stands right behind the one before, and always will.
+    /// Returns whether the value at offset `start` can be merged into the element `last`. The bytes must be adjacent,
+    /// and sorting must never separate them, as in an ordered list or for a key and its value.
     private func joins(_ last: Int, _ start: Int, in container: OpenContainer) -> Bool {
         guard elements[last].end == start, elements[last].inner == OpenContainer.none, !elements[last].isRaw else {
             return false
@@ -53,7 +56,8 @@ extension ValueWriter {
         return container.kind == .list || (container.kind == .pairs && container.count % 2 == 1)
     }
 
-    /// Appends numbers that come as bytes. They stay bytes where nothing else is in their list.
+    /// Appends raw bytes to the list at index `place`. The list is written as a CBOR byte string if it contains only
+    /// raw bytes, and otherwise each byte is written as an integer.
     func append(raw data: some Sequence<UInt8>, to place: Int) {
         let start = bytes.count
         bytes.append(sequence: data)

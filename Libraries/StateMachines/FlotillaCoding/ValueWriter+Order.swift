@@ -1,6 +1,7 @@
-/// Puts containers in order.
+/// Writes containers in the deterministic order of CBOR.
 extension ValueWriter {
-    /// Appends a container, with all that is in it, to `ordered`.
+    /// Appends the final encoding of the container at index `place`, including nested containers, to `ordered`. Sorts
+    /// the elements of maps and unordered collections.
     func writeInOrder(_ place: Int) {
         let container = containers[place]
         let base = order.count
@@ -31,7 +32,7 @@ extension ValueWriter {
         for position in base..<order.count {
             elements[order[position]].beginning = beginning(of: elements[order[position]])
         }
-        // Most types have few fields.
+        // Use insertion sort for up to 16 elements, because most types have few fields.
         guard order.count - base > 16 else { return sortFew(from: base) }
         var unsorted = UnsafeMutableBufferPointer(rebasing: order.values[base...])
         unsorted.sort(by: precedes)
@@ -49,7 +50,8 @@ extension ValueWriter {
         }
     }
 
-    /// Whether an element comes first. No value is the beginning of another, so of fields the names decide.
+    /// Returns whether the element `left` sorts before the element `right`, by their encoded bytes. No CBOR item is a
+    /// prefix of another item, so fields are ordered by their names alone.
     private func precedes(_ left: Int, _ right: Int) -> Bool {
         let (left, right) = (elements[left], elements[right])
         guard left.beginning == right.beginning else { return left.beginning < right.beginning }

@@ -1,35 +1,39 @@
 import NIOCore
 import Synchronization
 
-/// Writes a value as deterministic CBOR.
+/// Encodes a value as deterministic CBOR.
 ///
-/// What is written is appended as it comes, and each container keeps account of what belongs to it. When a type has written all that
-/// it has, its containers are put in order: fields by their names, and what has no order by its bytes.
+/// Bytes are appended in the order in which the type encodes them, and each container records which bytes belong to it.
+/// When the type's `encode(to:)` returns, its containers are sorted: fields by name, and elements of unordered
+/// collections by their encoded bytes.
 ///
-/// Unchecked, because only one has it at a time: whoever takes the spare one leaves none.
+/// The type is `@unchecked Sendable` because a writer has one user at a time: `acquire()` removes the shared spare
+/// writer under a lock.
 final class ValueWriter: @unchecked Sendable {
-    /// How many containers may stand in each other. What is nested without end would end the process, whose stack has one.
+    /// The maximum nesting depth of containers. Unlimited nesting would overflow the stack and crash the process.
     static let depthMax = 64
-    /// What is wrong with a type that is nested deeper.
+    /// The error text for a value that exceeds `depthMax`.
     static let tooDeep = "is nested in more than \(depthMax) levels"
 
-    /// What is written: whole values, and those fields and elements whose containers are open.
+    /// The bytes encoded so far: finished values, and the unsorted fields and elements of open containers.
     var bytes = ScratchList<UInt8>()
-    /// The containers that are open, those of the outermost value first.
+    /// The containers that are still being encoded, outermost first.
     var containers = ScratchList<OpenContainer>()
     var elements = ScratchList<Element>()
-    /// Elements in the order in which they are to stand.
+    /// A stack of indexes into `elements`, which `writeInOrder(_:)` sorts into output order.
     var order = ScratchList<Int>()
-    /// Containers that are in order, until they take the place of what was appended.
+    /// A temporary buffer for the sorted encoding of a value, which then replaces the unsorted encoding in `bytes`.
     var ordered = ScratchList<UInt8>()
-    /// Why the value can't be written, where nothing can be thrown.
+    /// An encoding error that occurred in a non-throwing method. The error is thrown after the type's `encode(to:)`
+    /// returns.
     var failure: String?
 
     // MARK: Memory
 
-    /// A writer that nobody uses. Most values are short: to allocate the lists would take longer than to write them.
+    /// A cached, unused writer. Most values are short, so allocating a new writer's lists would take longer than
+    /// encoding.
     private static let spare = Mutex<ValueWriter?>(nil)
-    /// A writer that has grown beyond so many bytes is let go of.
+    /// A writer is not cached for reuse if one of its main buffers has grown beyond this number of bytes.
     private static let spareBytesMax = 64 << 10
 
     /// Returns an empty writer, reusing the spare writer if possible.
@@ -41,7 +45,8 @@ final class ValueWriter: @unchecked Sendable {
         return found.flatMap { $0 } ?? ValueWriter()
     }
 
-    /// Says that nobody uses the writer any more.
+    /// Caches this writer for reuse by `acquire()`, unless its buffers are too large. The caller must not use the
+    /// writer afterwards.
     func giveBack() {
         guard max(bytes.reservedBytes, ordered.reservedBytes, elements.reservedBytes) <= Self.spareBytesMax else {
             return
@@ -52,12 +57,12 @@ final class ValueWriter: @unchecked Sendable {
 
     // MARK: Values
 
-    /// Appends a value.
+    /// Appends the encoding of `value` to `bytes`.
     ///
-    /// - Parameter depth: how many containers there are around it.
+    /// - Parameter depth: The number of containers that enclose the value.
     @inline(__always)
     func append<Value: Encodable>(_ value: Value, depth: Int) throws {
-        // Where the compiler knows the type, it leaves one line of this.
+        // If the compiler knows `Value`, it reduces these type checks to the one matching line.
         if Value.self == String.self { return append(text: same(value)) }
         if Value.self == Int.self { return append(integer: same(value) as Int) }
         if Value.self == Bool.self { return bytes.append(same(value) ? ItemKind.yes : ItemKind.no) }
@@ -77,9 +82,9 @@ final class ValueWriter: @unchecked Sendable {
         try appendComposite(value, depth: depth)
     }
 
-    /// Appends a value that writes its parts through an encoder.
+    /// Appends a value of a non-primitive type by calling its `encode(to:)`, and then sorts the resulting containers.
     private func appendComposite<Value: Encodable>(_ value: Value, depth: Int) throws {
-        // Numbers of 128 bits have no part but themselves.
+        // Reject 128-bit integers, because their `encode(to:)` would call this method again and recurse.
         guard Value.self != Int128.self, Value.self != UInt128.self else {
             throw UnwritableValue(reason: "\(Value.self) is not supported: a number has 64 bits at most")
         }
@@ -94,18 +99,20 @@ final class ValueWriter: @unchecked Sendable {
             try value.encode(to: ValueEncoder(writer: self, place: place, depth: depth))
             if let failure { throw UnwritableValue(reason: "\(Value.self) \(failure)") }
         } catch {
-            // Whoever encodes it may have something else to write in its place.
+            // Discard the partial output, because the enclosing type may catch the error and encode another value
+            // instead.
             bytes.remove(from: start)
             failure = nil
             throw error
         }
-        // A single value stands where it belongs.
+        // A single value needs no container head or sorting, so its bytes are already final.
         guard containers[place].kind != .value else { return }
         writeInOrder(place)
         bytes.remove(from: start)
         bytes.append(contentsOf: UnsafeBufferPointer(ordered.values))
         ordered.remove(from: 0)
-        // The caller copies the bytes. A large state must not be in memory three times.
+        // Free a large sorting buffer now. The caller copies `bytes`, and a large state must not be in memory three
+        // times.
         if depth == 0, ordered.reservedBytes > Self.spareBytesMax { ordered = ScratchList() }
     }
 
@@ -128,9 +135,10 @@ final class ValueWriter: @unchecked Sendable {
     }
 }
 
-/// A value as what it is: whoever calls has compared the types.
+/// Returns `value` as the type `Other`, without a dynamic cast. The caller must have checked that `Value` and `Other`
+/// are the same type.
 @inline(__always)
 func same<Value, Other>(_ value: Value, as type: Other.Type = Other.self) -> Other {
-    // The types are the same, so nothing is cast.
+    // The bit cast is safe because the two types are identical.
     unsafeBitCast(value, to: type)
 }

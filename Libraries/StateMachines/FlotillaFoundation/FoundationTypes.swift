@@ -7,8 +7,9 @@ import FlotillaWire
     import Foundation
 #endif
 
-// A type conforms to a protocol once in a process, and programs may have codecs of their own for these types. In FlotillaCoding
-// these conformances would break such a program, or change its bytes. So they are a product that it does not link.
+// These conformances are in a separate, optional product because a type can conform to a protocol only once per
+// process. In FlotillaCoding, they would break an application that has its own codecs for these types, or change its
+// encoding.
 
 extension Data: FlotillaCodable {}
 extension Date: FlotillaCodable {}

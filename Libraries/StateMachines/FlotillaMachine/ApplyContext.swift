@@ -4,13 +4,13 @@ import FlotillaWire
 public struct ApplyContext: Sendable {
     /// The index of the entry in the log.
     public var index: LogIndex
-    /// The term of the leader that appended it.
+    /// The term of the leader that appended the entry.
     public var term: Term
     /// The time that the leader assigned to the entry. Use this time instead of a system clock.
     public var time: LeaderTime
-    /// The machine version that the cluster runs at this entry.
+    /// The state machine version that the cluster runs at this entry.
     public var machineVersion: MachineVersion
-    /// The client session that sent the command; `nil` if it has none, and for events.
+    /// The client session that sent the command, or `nil` for an event or a command without a session.
     public var session: SessionID?
 
     /// Creates a context, for example to call `apply` in a test.
@@ -30,9 +30,9 @@ public struct ApplyContext: Sendable {
 public struct QueryContext: Sendable {
     /// The last applied index.
     public var index: LogIndex
-    /// The term of the entry at that index.
+    /// The term of the last applied entry.
     public var term: Term
-    /// The machine version that the cluster runs at that index.
+    /// The state machine version that the cluster runs at the last applied entry.
     public var machineVersion: MachineVersion
 
     /// Creates a context, for example to call `answer` in a test.

@@ -1,21 +1,22 @@
 import FlotillaWire
 import NIOCore
 
-/// An event for a member's `Aux` value.
+/// An event for a member's `Aux` value, which is local, unreplicated state that the member keeps beside the state
+/// machine.
 public enum AuxEvent<Command: Sendable>: Sendable {
     /// A client has sent a command and waits for the reply.
     case call(Command)
-    /// A client or the machine has sent a command, and expects no reply.
+    /// A client or the state machine has sent a command, and expects no reply.
     case cast(Command)
-    /// Entries were applied.
+    /// The member has applied new log entries.
     case applied
-    /// A second has passed.
+    /// A periodic event, delivered once a second.
     case tick
-    /// A session has ended that `Effects.monitorForAux(_:)` monitors.
+    /// A session that is monitored with `Effects.monitorForAux(_:)` has been closed, has expired or does not exist.
     case down(SessionID, MachineEvent.DownReason)
-    /// A monitored node is up, as this member sees it.
+    /// A monitored node is up, from this member's point of view.
     case nodeUp(NodeName)
-    /// A monitored node is down, as this member sees it.
+    /// A monitored node is down, from this member's point of view.
     case nodeDown(NodeName)
 }
 
@@ -25,13 +26,13 @@ public struct AuxContext: Sendable {
     public var role: MachineRole
     /// The last applied index.
     public var index: LogIndex
-    /// The term of the entry at that index.
+    /// The term of the last applied entry.
     public var term: Term
-    /// The leader, as far as the member knows.
+    /// The current leader, or `nil` if the member knows no leader.
     public var leader: ServerID?
-    /// The machine version that the cluster runs.
+    /// The state machine version that the cluster runs.
     public var machineVersion: MachineVersion
-    /// The last index in the member's log. `Effects.reply(fromLog:_:)` reads commands from there.
+    /// The last index in the member's Raft log. `Effects.reply(fromLog:_:)` can read commands up to this index.
     public var lastIndex: LogIndex
 
     /// Creates a context. The default for `lastIndex` is `index`.

@@ -7,25 +7,26 @@ import NIOCore
 public enum Effect: Sendable, Equatable {
     /// A message to a client session.
     public struct Message: Sendable, Equatable {
-        /// The receiver.
+        /// The session that receives the message.
         public var session: SessionID
-        /// The message in the machine's encoding.
+        /// The encoded message.
         public var bytes: ByteBuffer
-        /// How the client sees it marked.
+        /// The flags that the client receives with the message.
         public var mark: MessageMark
-        /// Whether the voter on the client's own node sends it, if there is one.
+        /// Whether the voter on the client's own node sends the message instead of the leader, if that node has a
+        /// voter.
         public var isLocal: Bool
     }
 
-    /// The recipient of the reply to a command that the machine appends.
+    /// The recipient of the reply to a command that the state machine itself appends to the log.
     public enum AppendReply: Sendable, Equatable {
         /// The reply is discarded.
         case none
-        /// A client session, as an event with this correlation.
+        /// The reply is sent to a client session, as an event with the given correlation ID.
         case notify(SessionID, correlation: UInt64)
     }
 
-    /// What a machine can monitor.
+    /// A client session or a node that a state machine can monitor.
     public enum Watched: Sendable, Hashable {
         case session(SessionID)
         case node(NodeName)
@@ -33,11 +34,11 @@ public enum Effect: Sendable, Equatable {
 
     /// When a timer fires.
     public enum TimerSetting: Sendable, Equatable {
-        /// After this time.
+        /// The timer fires after the given duration.
         case after(Duration)
-        /// When the log's time reaches this one.
+        /// The timer fires when the log's time (`ApplyContext.time`) reaches the given time.
         case at(LeaderTime)
-        /// Never: the timer is cancelled.
+        /// The timer is cancelled.
         case never
     }
 
@@ -45,56 +46,59 @@ public enum Effect: Sendable, Equatable {
     public struct LogReading: Sendable, Equatable {
         /// The indexes of the commands.
         public var indexes: [LogIndex]
-        /// The node whose member reads; `nil` for the leader's.
+        /// The node whose member reads the commands, or `nil` for the leader.
         public var node: NodeName?
-        /// Gets the commands, and may emit more effects. A command that is no longer in the log is `nil`.
+        /// Called with the commands that were read, and can request further effects. A command that is no longer in the
+        /// log is `nil`.
         public var then: @Sendable (ReadEntries, inout Effects) -> Void
 
-        /// Compares indexes and node. Closures can't be compared.
+        /// Compares only `indexes` and `node`, because closures cannot be compared.
         public static func == (left: Self, right: Self) -> Bool {
             left.indexes == right.indexes && left.node == right.node
         }
     }
 
-    /// Append a command of the machine's own.
+    /// Appends a command that the state machine has created to the Raft log.
     case append(ByteBuffer, AppendReply)
-    /// Send a message to a client session.
+    /// Sends a message to a client session.
     case send(Message)
-    /// Call the handler with this name.
+    /// Calls the handler that the application has registered on the node under the given name.
     case call(String, argument: ByteBuffer)
-    /// Monitor a session or a node for the machine.
+    /// Starts monitoring a session or a node for the state machine.
     case monitor(Watched)
-    /// Stop monitoring it.
+    /// Stops monitoring a session or a node for the state machine.
     case demonitor(Watched)
-    /// Every member: monitor a session or a node for the `Aux` value.
+    /// Starts monitoring a session or a node for the member's `Aux` value. Every member executes this effect.
     case monitorForAux(Watched)
-    /// Every member: stop monitoring it.
+    /// Stops monitoring a session or a node for the member's `Aux` value. Every member executes this effect.
     case demonitorForAux(Watched)
-    /// Set or cancel a timer.
+    /// Sets or cancels the timer with the given name.
     case timer(String, TimerSetting)
-    /// Read commands from the log.
+    /// Reads commands from the Raft log.
     case readLog(LogReading)
-    /// Every member: the log is no longer needed through this index, except for live indexes. The member may take a
-    /// snapshot at least that recent, and compact its log.
+    /// Declares that the state no longer needs the log up to and including this index, except for the entries that its
+    /// snapshot lists as live. Every member may then take a snapshot at or after the index, and compact its log.
     case releaseCursor(LogIndex)
-    /// Every member: this index is good for a checkpoint. A member may write one, and make it a snapshot at no further
-    /// cost once the cursor is released that far.
+    /// Suggests a checkpoint at this index on every member. A checkpoint is a snapshot that does not compact the log
+    /// yet. Once `releaseCursor` reaches the index, the member can turn the checkpoint into a snapshot without writing
+    /// it again.
     case checkpoint(LogIndex)
-    /// Every member: pass a command to the `Aux` value.
+    /// Passes a command to the member's `Aux` value. Every member executes this effect.
     case aux(ByteBuffer)
-    /// Send the reply that was withheld for the command at this index.
+    /// Sends the reply that `Effects.withholdReply()` deferred for the command at this index.
     case reply(LogIndex, ByteBuffer)
-    /// Append a command, also if an `Aux` value on a member that does not lead has asked for it.
+    /// Appends a command to the Raft log. Unlike `append`, this effect also works if the `Aux` value of a member other
+    /// than the leader requests it.
     case tryAppend(ByteBuffer, AppendReply)
 }
 
-/// A call of a handler by a state machine.
+/// A state machine's call to a handler that the application has registered on the node.
 public struct HandlerCall: Sendable, Equatable {
     /// The name under which the handler is registered.
     public var handler: String
-    /// The server whose machine calls it.
+    /// The member whose state machine calls the handler.
     public var server: ServerID
-    /// The argument in the machine's encoding.
+    /// The encoded argument of the call.
     public var argument: ByteBuffer
 
     /// Creates a handler call, for example to test a handler.

@@ -9,7 +9,8 @@ package final class EncodingFailures: @unchecked Sendable {
 
     private var first: (any Error)?
 
-    /// Does nothing outside `rejecting(in:)`.
+    /// Records an encoding failure, which the enclosing `rejecting(in:)` call then throws. Does nothing outside such a
+    /// call.
     package static func report(_ error: any Error) {
         if let current, current.first == nil { current.first = error }
     }

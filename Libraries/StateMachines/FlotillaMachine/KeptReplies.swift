@@ -2,45 +2,47 @@ import FlotillaMemory
 import FlotillaWire
 import NIOCore
 
-/// The replies of one session that its client may still request again: those from its lowest open serial on.
+/// The reply cache of one session. Holds the replies that the client may still request by retrying, starting at the
+/// lowest serial number for which the client has not received a reply.
 ///
-/// All bytes are in one buffer, since a reply is often smaller than the overhead of an allocation.
+/// All replies share one buffer, because a reply is often smaller than the overhead of an allocation.
 struct KeptReplies: Sendable {
-    /// The most bytes of replies that are kept. Of a reply beyond that, only the fact remains that its command was
-    /// applied.
+    /// The maximum total size of a session's cached replies. If a reply does not fit, the cache records only that its
+    /// command was applied.
     static let byteLimit = 64 << 10
 
-    /// What is known about an applied command.
+    /// The record of one applied command, with the location of its reply in `bytes`.
     struct Slot: Sendable, Equatable {
         var serial: UInt64
         /// The command's index in the log.
         var index: LogIndex
         var start: Int
-        /// `nil` if the reply is not kept.
+        /// The length of the reply in bytes, or `nil` if the reply is not cached.
         var length: Int?
-        /// Whether the machine will reply later.
+        /// Whether the state machine has deferred the reply and has not sent it yet.
         var isWithheld = false
     }
 
-    /// In ascending order of their serials. Those before `head` are no longer needed.
+    /// The applied commands, in ascending order of serial number. The slots before `head` have been dropped.
     private var slots: [Slot] = []
     private var head = 0
     private var bytes = ByteBuffer()
-    /// How many of the bytes belong to needed slots.
+    /// The total size of the replies in `slots[head...]`. The rest of `bytes` belongs to dropped replies.
     private var live = 0
 
-    /// The needed slots, in ascending order of their serials.
+    /// The slots of the commands that the client may still retry, in ascending order of serial number.
     var needed: ArraySlice<Slot> { slots[head...] }
 
-    /// The memory that keeping a reply needs, while few are kept.
+    /// The memory ranges to prefetch before caching the next reply, assuming that the cache holds few replies.
     var memory: [MemoryRange] {
         [MemoryRange(of: slots), MemoryRange(ownerOf: bytes), MemoryRange(of: bytes, from: 0, bytes: 16)]
     }
 
-    /// The reply in a slot; `nil` if it is not kept.
+    /// Returns the reply for `slot`, or `nil` if the reply is not cached.
     func reply(in slot: Slot) -> ByteBuffer? { slot.length.flatMap { bytes.getSlice(at: slot.start, length: $0) } }
 
-    /// The slot of a command; `nil` if it was not applied.
+    /// Returns the slot of the command with the given serial number, or `nil` if the cache has no record of the
+    /// command.
     func slot(of serial: UInt64) -> Slot? {
         let place = place(of: serial)
         return place < slots.count && slots[place].serial == serial ? slots[place] : nil
@@ -58,22 +60,23 @@ struct KeptReplies: Sendable {
         return low
     }
 
-    /// The indexes of the commands below a serial whose reply is still to come.
+    /// Returns the log indexes of the commands with a serial number below `serial` whose replies are still deferred.
     func unanswered(below serial: UInt64) -> [LogIndex] {
         needed.prefix { $0.serial < serial }.filter(\.isWithheld).map(\.index)
     }
 
-    /// Drops the replies to commands below a serial.
+    /// Drops the replies to all commands with a serial number below `serial`.
     mutating func drop(below serial: UInt64) {
         while head < slots.count, slots[head].serial < serial {
             live -= slots[head].length ?? 0
             head += 1
         }
         if head == slots.count {
-            // For a single slot, this is several times faster than `removeAll`.
+            // For a single slot, `removeLast` is several times faster than `removeAll`.
             if head == 1 { slots.removeLast() } else { slots.removeAll(keepingCapacity: true) }
             head = 0
-            // There may be many sessions, and few are busy, so a burst must not leave its memory behind.
+            // Free a large buffer instead of reusing it, so that many idle sessions do not retain the memory of earlier
+            // bursts.
             if bytes.capacity > Self.idleByteLimit { bytes = ByteBuffer() } else { bytes.clear() }
         } else {
             if head >= 64, head * 2 > slots.count {
@@ -84,10 +87,10 @@ struct KeptReplies: Sendable {
         }
     }
 
-    /// How many unneeded bytes a session may hold.
+    /// The number of unused buffer bytes that a session may retain before the buffer is freed or compacted.
     private static let idleByteLimit = 16 << 10
 
-    /// How many bytes are allocated, needed or not.
+    /// The capacity of the reply buffer, including unused bytes.
     var heldBytes: Int { bytes.capacity }
 
     private mutating func compact() {
@@ -101,7 +104,8 @@ struct KeptReplies: Sendable {
         bytes = packed
     }
 
-    /// Keeps the reply that `write` appends, unless it is too long. The command must be new.
+    /// Records a newly applied command, and caches the reply that `write` appends unless the cache would exceed
+    /// `byteLimit`. The cache must not contain `serial` yet.
     mutating func keep(_ serial: UInt64, at index: LogIndex, _ write: (inout ByteBuffer) -> Void) {
         let start = bytes.writerIndex
         write(&bytes)
@@ -113,16 +117,16 @@ struct KeptReplies: Sendable {
             return
         }
         bytes.moveWriterIndex(to: start)
-        // The client may send nothing for long, and then nothing else frees the memory of a long reply.
+        // Free the memory of an oversized reply now, because the client may not send another command for a long time.
         if length > Self.byteLimit { compact() }
     }
 
-    /// Records a new command to which the machine will reply later.
+    /// Records a newly applied command whose reply the state machine has deferred.
     mutating func withhold(_ serial: UInt64, at index: LogIndex) {
         insert(Slot(serial: serial, index: index, start: 0, length: nil, isWithheld: true))
     }
 
-    /// Keeps a late reply, if it is still needed.
+    /// Caches the deferred reply to the command `serial`, if the client still waits for the reply and the reply fits.
     mutating func fulfil(_ serial: UInt64, _ reply: ByteBuffer) {
         let place = place(of: serial)
         guard place < slots.count, slots[place].serial == serial, slots[place].isWithheld else { return }
@@ -134,7 +138,7 @@ struct KeptReplies: Sendable {
         live += reply.readableBytes
     }
 
-    /// Restores a command from a snapshot.
+    /// Adds an applied command from a snapshot. `reply` is `nil` if the command's reply was not cached.
     mutating func restore(_ serial: UInt64, at index: LogIndex, _ reply: ByteBuffer?) {
         guard let reply else { return insert(Slot(serial: serial, index: index, start: 0, length: nil)) }
         insert(Slot(serial: serial, index: index, start: bytes.writerIndex, length: reply.readableBytes))

@@ -1,21 +1,22 @@
-/// Collects the fields of a stored state that the machine's code does not have.
+/// Collects the fields of a snapshot that the current state machine code does not decode.
 ///
-/// A machine's own `restore` stands between its host and the decoder, so the two share this as a task-local value. It is unchecked, because
-/// only these synchronous calls use it, and they never overlap.
+/// The instance is a task-local value, because the state machine's own `restore` method runs between `MachineHost` and
+/// the decoder and cannot pass it on. The type is `@unchecked Sendable` because only these synchronous calls use an
+/// instance, and the calls never overlap.
 package final class LostFields: @unchecked Sendable {
     private static let countMax = 16
 
     @TaskLocal private static var collecting: LostFields?
-    /// `nil` unless a state is being restored.
+    /// The collector for the snapshot that is being restored, or `nil` outside a restore.
     package static var current: LostFields? { collecting }
 
-    /// The names that the machine has declared as dropped.
+    /// The field names that the state machine lists in `droppedFields`, which are not reported as lost.
     package let dropped: Set<String>
     private var places: [String: String] = [:]
 
     init(dropped: Set<String>) { self.dropped = dropped }
 
-    /// For each name, words for the first place where it was found.
+    /// A description of the first occurrence of each lost field, in alphabetical order.
     var descriptions: [String] { places.values.sorted() }
 
     package func add(_ name: String, description: String) {

@@ -5,7 +5,7 @@ import NIOCore
 public struct MachineConfiguration: Sendable {
     /// The cluster's name.
     public var cluster: ClusterName
-    /// The machine's settings in its own encoding. Empty by default.
+    /// The state machine's settings, in an encoding that the state machine defines. Empty by default.
     public var settings: ByteBuffer
 
     /// Creates a configuration.

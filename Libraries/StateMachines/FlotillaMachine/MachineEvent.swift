@@ -1,17 +1,18 @@
 import FlotillaWire
 import NIOCore
 
-/// An event that the leader writes into the log for the state machine. So every member handles it at the same place.
+/// An event for the state machine. The leader writes the event into the Raft log, so every member handles the event at
+/// the same index.
 public enum MachineEvent: Equatable, Sendable {
     /// Why a session is reported as down.
     public enum DownReason: UInt8, Sendable {
         /// The session was closed or has expired.
         case ended = 0
-        /// The session did not exist when the machine began to monitor it.
+        /// The session did not exist when the state machine began to monitor it.
         case unknown = 1
     }
 
-    /// A monitored client session has ended.
+    /// A monitored client session has been closed, has expired or does not exist.
     case down(SessionID, DownReason)
     /// A monitored node is up. Also reported when monitoring begins.
     case nodeUp(NodeName)
@@ -19,12 +20,13 @@ public enum MachineEvent: Equatable, Sendable {
     case nodeDown(NodeName)
     /// The timer with this name has fired.
     case timeout(String)
-    /// From here on the cluster runs another version of the machine. The new code may convert the state here.
+    /// The cluster runs a new state machine version from this entry on. The state machine can migrate its state when it
+    /// handles this event.
     case versionChanged(from: MachineVersion, to: MachineVersion)
 }
 
 extension MachineEvent {
-    /// The kind of entry that contains the event; `nil` for a change of version, which a noop contains.
+    /// The kind of log entry that carries this event, or `nil` for a version change, which a no-op entry carries.
     package var entryKind: EntryKind? {
         switch self {
         case .down: .down
@@ -35,7 +37,7 @@ extension MachineEvent {
         }
     }
 
-    /// The body of that entry.
+    /// The encoded body of the log entry that carries this event.
     package var entryBody: ByteBuffer {
         var body = ByteBuffer()
         switch self {
@@ -49,7 +51,8 @@ extension MachineEvent {
         return body
     }
 
-    /// Reads the event in an entry; `nil` if there is none, or none that can be read. That is the same on every member.
+    /// Decodes the event in a log entry. Returns `nil` if the entry is not an event or is malformed. The result depends
+    /// only on the entry, so all members agree.
     package init?(_ kind: EntryKind, body: ByteBuffer) {
         var reader = WireReader(body)
         do throws(WireError) {
@@ -67,20 +70,21 @@ extension MachineEvent {
     }
 }
 
-/// The role of a server, as its state machine sees it.
+/// The role of a member, as reported to its state machine.
 public enum MachineRole: Sendable, Equatable, CaseIterable {
-    /// The server has started, and its state is as recent as before. Reported once after a start, also of a new server.
+    /// The member has started and has recovered its previous state. Reported once after every start, even for a new
+    /// member.
     case recovered
-    /// The member follows a leader, or waits for one.
+    /// The member is a follower, whether or not it knows a leader.
     case follower
     /// The member requests pre-votes.
     case preCandidate
     /// The member requests votes.
     case candidate
-    /// The member leads. Set timers and monitors here: those of the previous leader are gone.
+    /// The member is the leader. Set timers and monitors for this role, because a leader change discards them.
     case leader
     /// The member receives a snapshot from another member.
     case receivingSnapshot
-    /// Its cluster was deleted. This is the last call to the machine.
+    /// The member's cluster has been deleted. The state machine receives no further calls.
     case endOfLife
 }

@@ -3,23 +3,25 @@ import FlotillaWire
 /// Why a state machine halted.
 @_documentation(visibility: internal)
 public struct MachineFailure: Error, Sendable, CustomStringConvertible {
-    /// The entry that it could not apply.
+    /// The index of the entry that the state machine could not apply.
     public var index: LogIndex
-    /// The reason, for people.
+    /// A human-readable description of the failure.
     public var message: String
-    /// Whether the code lacks the version that the cluster runs, or a command of that version. Newer or older code may have it.
+    /// Whether the node's code does not support the cluster's state machine version, or cannot decode a command of that
+    /// version. A newer or older build may be able to continue.
     public var isOfVersion = false
-    /// Index and reason.
+    /// The log index and the message of the failure.
     public var description: String { "at index \(index): \(message)" }
 
-    /// A failure with these parts.
+    /// Creates a failure for the entry at `index`.
     public init(index: LogIndex, message: String, isOfVersion: Bool = false) {
         self.index = index
         self.message = message
         self.isOfVersion = isOfVersion
     }
 
-    /// A failure because the code can't run the version that the cluster runs.
+    /// Creates the failure for a cluster that runs the state machine version `version`, while this node supports only
+    /// `versions`.
     public init(
         index: LogIndex, needs version: MachineVersion, of versions: ClosedRange<MachineVersion>
     ) {
@@ -29,14 +31,14 @@ public struct MachineFailure: Error, Sendable, CustomStringConvertible {
             isOfVersion: true)
     }
 
-    /// A failure because of an error while a command was applied.
+    /// Creates the failure for an error that was thrown while the command at `index` was being decoded or applied.
     @usableFromInline
     init(at index: LogIndex, _ error: any Error) {
         self.init(index: index, message: "\(error)", isOfVersion: error is UnreadableCommand)
     }
 }
 
-/// This code can't read a command that a leader has accepted.
+/// The error for a command that a leader has validated, but that this node's state machine code cannot decode.
 @usableFromInline
 struct UnreadableCommand: Error, CustomStringConvertible {
     @usableFromInline let description: String

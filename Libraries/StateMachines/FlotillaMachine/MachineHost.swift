@@ -2,163 +2,172 @@ import FlotillaMemory
 import FlotillaWire
 import NIOCore
 
-/// A state machine of any type, as the kernel uses it. One virtual call serves a whole run of entries.
+/// A type-erased state machine, through which a node's kernel applies entries and runs queries. A whole batch of
+/// entries needs only one virtual call.
 ///
-/// Not thread-safe: it belongs to the kernel that hosts its server.
+/// The class is not thread-safe. Only the kernel that hosts the member may use an instance.
 @_documentation(visibility: internal)
 open class HostedMachine {
-    /// For subclasses.
+    /// Initialises the base class. Only subclasses call this initialiser.
     public init() {}
 
     /// Applies committed entries.
     ///
     /// - Parameters:
-    ///   - entries: whole entries that were verified, one after the other.
-    ///   - version: the machine version that the cluster runs. Changed by the entries.
-    ///   - replies: gets one reply for each entry, also for those that are no commands. `nil` if nobody needs replies
-    ///     or their checksum.
-    ///   - effects: gets the machine's effects.
-    /// - Returns: index and term of the last entry; both zero if there is none.
-    /// - Throws: `MachineFailure` at the first entry that the machine can't apply. Those before it are applied.
+    ///   - entries: Complete, consecutive log entries that have already been verified.
+    ///   - version: The state machine version that the cluster runs. The entries can change the version.
+    ///   - replies: Receives one reply for each entry, including entries that are not commands. Pass `nil` if neither
+    ///     the replies nor their checksum are needed.
+    ///   - effects: Receives the effects that the state machine requests.
+    /// - Returns: The index and term of the last entry. Both are zero if `entries` is empty.
+    /// - Throws: `MachineFailure` at the first entry that the state machine cannot apply. All earlier entries have been
+    ///   applied.
     open func apply(
         _ entries: ByteBuffer, version: inout MachineVersion, replies: inout Replies?, effects: inout Effects
     ) throws(MachineFailure) -> (index: LogIndex, term: Term) {
         preconditionFailure("a hosted machine must apply entries")
     }
 
-    /// Whether every version of the machine can read a command, as far as a quick look tells.
+    /// Returns `true` if a fast check shows that every state machine version can decode `command`. If the result is
+    /// `false`, the command needs the full `check(_:at:)`.
     open func recognizes(_ command: UnsafeRawBufferPointer) -> Bool { false }
 
-    /// Reads a command as a version of the machine does, and does nothing with it.
+    /// Validates a command by decoding it as the given state machine version would, without applying the command.
     ///
-    /// - Throws: `WireError` if that version has no such command.
+    /// - Throws: `WireError` if the command is not valid in that version.
     open func check(_ command: ByteBuffer, at version: MachineVersion) throws(WireError) {
         throw WireError(.malformed, "there is no machine that could read it")
     }
 
-    /// Whether a version of the machine can read a command.
+    /// Returns whether the given state machine version can decode `command`.
     open func canRead(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
         (try? check(command, at: version)) != nil
     }
 
-    /// Answers an encoded query.
+    /// Runs an encoded query against the current state.
     ///
-    /// - Returns: `nil` if the encoded answer was appended to `buffer`; otherwise what must be read from the log for
-    ///   it.
-    /// - Throws: `WireError` if the query can't be read.
+    /// - Returns: `nil` if the encoded result was appended to `buffer`. Otherwise, the log read that is needed to
+    ///   complete the query.
+    /// - Throws: `WireError` if the query cannot be decoded.
     open func answer(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
     ) throws(WireError) -> PendingRead? {
         preconditionFailure("a hosted machine must answer queries")
     }
 
-    /// For the query of a watch that wants to wait for news, and has none: the query to ask in its place after later
-    /// entries. `nil` for any query that is to be answered now.
+    /// Supports long polling for watches. If `query` asks to wait for changes and there are none yet, returns the query
+    /// to run after further entries have been applied. Returns `nil` if `query` must run immediately.
     open func queryToRepeat(for query: ByteBuffer) -> ByteBuffer? { nil }
 
-    /// The most entries that are applied between two looks at the clock.
+    /// The maximum number of entries that the kernel applies in one batch before it checks the elapsed time.
     package fileprivate(set) final var longestRun = Int.max
 
-    /// Freezes the state for a snapshot; `nil` if the machine has none.
+    /// Captures the current state for a snapshot. Returns `nil` if the state machine does not support snapshots.
     open func freeze() -> StateSnapshot? { nil }
 
-    /// Restores the next piece of a snapshot into a new machine.
+    /// Restores the next chunk of a snapshot into a newly created state machine.
     ///
-    /// - Throws: `WireError` if the piece is refused. Discard the machine then.
+    /// - Throws: `WireError` if the chunk is rejected. The caller must then discard the state machine.
     open func restore(_ piece: ByteBuffer) throws(WireError) {
         throw WireError(.malformed, "the machine knows no snapshots")
     }
 
-    /// Ends the restoring.
+    /// Completes a restore after the last chunk of the snapshot.
     ///
-    /// - Throws: `WireError` if pieces are missing. Discard the machine then.
+    /// - Throws: `WireError` if chunks are missing. The caller must then discard the state machine.
     open func finishRestore() throws(WireError) {}
 
-    /// The fields of the restored snapshot that this code does not have, in words.
+    /// Descriptions of the fields in the restored snapshot that the current state machine code does not decode.
     package var lostFields: [String] { [] }
 
     /// An error message for each declaration of the state machine that is ignored because of its type.
     package var ignoredDeclarations: [String] { [] }
 
-    /// The client sessions. They change as entries are applied.
+    /// The cluster's client sessions as of the last applied entry.
     open var sessions: SessionTable { SessionTable() }
 
-    /// Restores the next piece of the client sessions. All of them come before the first piece of the state.
+    /// Restores the next chunk of the session table. All session chunks must be restored before the first chunk of the
+    /// state.
     ///
-    /// - Throws: `WireError` if the piece is refused. Discard the machine then.
+    /// - Throws: `WireError` if the chunk is rejected. The caller must then discard the state machine.
     open func restoreSessions(_ piece: ByteBuffer) throws(WireError) {
         throw WireError(.malformed, "the machine knows no sessions")
     }
 
-    /// Tells the machine the new role of its server.
+    /// Notifies the state machine that its member has a new role.
     open func entered(_ role: MachineRole, effects: inout Effects) {}
 
-    /// Calls the machine's `tick`.
+    /// Calls the state machine's `tick(at:effects:)`.
     open func tick(at time: LeaderTime, effects: inout Effects) {}
 
-    /// Tells the machine that its state has replaced that of `old`, which has the same type.
+    /// Notifies a state machine that was restored from another member's snapshot that it has replaced `old`. Both state
+    /// machines must have the same type.
     open func installed(at index: LogIndex, replacing old: HostedMachine, effects: inout Effects) {}
 
     /// Passes an event to the member's `Aux` value.
     ///
-    /// - Returns: the encoded reply; `nil` if there is none.
-    /// - Throws: `WireError` if the command can't be read.
+    /// - Returns: The encoded reply, or `nil` if there is no reply.
+    /// - Throws: `WireError` if the event's command cannot be decoded.
     open func tellAux(
         _ event: RawAuxEvent, at context: AuxContext, effects: inout Effects
     ) throws(WireError) -> ByteBuffer? { nil }
 
-    /// Whether members have an `Aux` value.
+    /// Whether the state machine declares an `Aux` type for member-local state.
     open var hasAux: Bool { false }
 
-    /// The versions of the machine that this code can run.
+    /// The state machine versions that this code can run.
     open var versions: ClosedRange<MachineVersion> { 0...0 }
 
-    /// Whether equal states give equal snapshots.
+    /// Whether equal states produce identical snapshots, so that members can compare their states.
     open var hasComparableSnapshots: Bool { false }
 
-    /// What overviews show of the state.
+    /// The values that describe the state in status overviews and metrics.
     open var overview: [NamedValue] { [] }
 
-    /// The machine's estimate of its snapshot and of the entries that this needs, in bytes; `nil` if it has none.
+    /// The estimated size in bytes of a snapshot and of the log entries that the snapshot references, or `nil` if the
+    /// state machine provides no estimate.
     open var estimatedLiveBytes: Int? { nil }
 
-    /// The memory of the state and the sessions in bytes; `nil` if the machine has no estimate.
+    /// The estimated memory use of the state and the sessions in bytes, or `nil` if the state machine provides no
+    /// estimate.
     open var estimatedMemoryBytes: Int? { nil }
 
     /// Whether an encoded command can make the state larger.
     open func mayGrow(_ command: ByteBuffer, at version: MachineVersion) -> Bool { false }
 
-    /// The part of the memory that is history which the machine may drop.
+    /// The number of bytes of memory that hold old revisions, which `dropHistory(effects:)` can free.
     open var historyBytes: Int { 0 }
 
-    /// Has the machine of a leader append a command that drops some of that history.
+    /// Asks the leader's state machine to append a command that discards some old revisions, to free memory.
     open func dropHistory(effects: inout Effects) {}
 
-    /// The memory outside of this object that the next command probably needs.
+    /// The memory ranges outside this object that the next command will probably access, for prefetching.
     package var memory: [MemoryRange] { [] }
 }
 
 /// Hosts a state machine of a known type.
 @_documentation(visibility: internal)
 public final class MachineHost<Machine: StateMachine>: HostedMachine {
-    /// The state.
+    /// The hosted state machine, which holds the replicated state.
     @usableFromInline var machine: Machine
     @usableFromInline var table = SessionTable()
     private var aux: Machine.Aux
-    /// `nil` unless the machine has deadlines and its server leads.
+    /// The timers for the state machine's deadlines. Set only while the member is the leader and the state machine
+    /// conforms to `MachineWithDeadlines`.
     @usableFromInline var deadlineTimers: DeadlineTimers?
-    /// The pieces of a snapshot that the machine takes all at once.
+    /// The snapshot chunks collected for a `WholeSnapshotMachine`, which restores all chunks in one call.
     private var pieces: [ByteBuffer] = []
-    /// `nil` unless the state was restored.
+    /// The snapshot fields that the state machine did not decode, or `nil` if the state was not restored from a
+    /// snapshot.
     private var lost: LostFields?
 
     private let watched = Machine.self as? any MachineWithWatches.Type
     private let withHistory = Machine.self as? any MachineWithHistory.Type
 
-    /// The state, for queries from the node's own process.
+    /// The current state, for queries that run in the node's own process.
     package var state: Machine { machine }
 
-    /// Hosts a machine with the member's `Aux` value.
+    /// Creates a host for a state machine and the member's `Aux` value.
     public init(_ machine: Machine, aux: Machine.Aux) {
         self.machine = machine
         self.aux = aux
@@ -166,7 +175,7 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
         if Machine.self is any MachineWithScans.Type { longestRun = 8 }
     }
 
-    /// Hosts a machine without an `Aux` value.
+    /// Creates a host for a state machine that has no `Aux` value.
     public convenience init(_ machine: Machine) where Machine.Aux == Nothing { self.init(machine, aux: Nothing()) }
 
     @inlinable
@@ -193,7 +202,10 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
         try Self.answer(query, by: &machine, at: context, into: &buffer)
     }
 
-    /// - Parameter machine: is not changed. As `inout` it is not copied: a thread that traps would keep its copy for ever.
+    /// Runs an encoded query against `machine`.
+    ///
+    /// - Parameter machine: The state, which is not modified. The parameter is `inout` to avoid a copy, which would
+    ///   never be released if the query trapped.
     @usableFromInline @inline(never)
     static func answer(
         _ query: ByteBuffer, by machine: inout Machine, at context: QueryContext, into buffer: inout ByteBuffer
@@ -232,7 +244,9 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
 
     package override var ignoredDeclarations: [String] { machine._ignoredDeclarations }
 
-    /// - Parameter type: the machine's own, as one that takes all pieces at once.
+    /// Passes all collected snapshot chunks to the state machine's `restore(whole:)`.
+    ///
+    /// - Parameter type: `Machine.self`, cast to a `WholeSnapshotMachine` type.
     private func restoreWhole<Whole: WholeSnapshotMachine>(as type: Whole.Type) throws(WireError) {
         guard var state = machine as? Whole else { return }
         let all = pieces
@@ -265,7 +279,7 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
 
     public override func installed(at index: LogIndex, replacing old: HostedMachine, effects: inout Effects) {
         guard let old = old as? MachineHost<Machine> else { return }
-        // A snapshot has no `Aux` value, so the member keeps its own.
+        // Snapshots do not contain the `Aux` value, so carry the value over from the replaced host.
         aux = old.aux
         machine.snapshotInstalled(at: index, replacing: old.machine, effects: &effects)
     }
@@ -306,13 +320,14 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     public override var estimatedLiveBytes: Int? { machine.estimatedLiveBytes }
 
     public override var estimatedMemoryBytes: Int? {
-        // The bound keeps the sum of all machines from overflowing.
+        // Clamp the estimate, so that the sum over all state machines of the node cannot overflow.
         machine.estimatedMemoryBytes.map { min(max(0, $0), 1 << 42) + table.count * SessionTable.sessionBytes }
     }
 
     public override func mayGrow(_ command: ByteBuffer, at version: MachineVersion) -> Bool {
         var reader = WireReader(command)
-        // The leader refuses a command that can't be read, with a better reason.
+        // Return `false` for an undecodable command, because the leader rejects that command with a more specific
+        // error.
         return (try? Machine.readCommand(from: &reader, at: version)).map(machine.mayGrow) ?? false
     }
 
@@ -323,21 +338,23 @@ public final class MachineHost<Machine: StateMachine>: HostedMachine {
     package override var memory: [MemoryRange] { table.memory + ((machine as? any MachineWithHotMemory)?.memory ?? []) }
 }
 
-/// A state machine that knows which of its memory most commands need.
+/// A state machine that reports the memory ranges that most commands access, so that the node can prefetch them.
 package protocol MachineWithHotMemory {
     var memory: [MemoryRange] { get }
 }
 
-/// A state machine with commands that take a thousand times as long as its others.
+/// Marks a state machine in which some commands, such as scans, can take a thousand times longer than others. The node
+/// applies the entries of such a state machine in small batches.
 package protocol MachineWithScans {}
 
-/// A state machine whose queries can wait in the node until it has news for them.
+/// A state machine that supports long polling: the node holds a watch query until the state machine has changes to
+/// report.
 package protocol MachineWithWatches {
     /// See `HostedMachine.queryToRepeat(for:)`.
     static func queryToRepeat(for query: ByteBuffer, in host: HostedMachine) -> ByteBuffer?
 }
 
-/// A state machine with a history that it can drop when its node needs the room.
+/// A state machine that retains old revisions, and can discard them when its node needs to free space.
 package protocol MachineWithHistory {
     /// See `HostedMachine.historyBytes`.
     static func historyBytes(in host: HostedMachine) -> Int

@@ -2,27 +2,30 @@ import FlotillaWire
 
 /// The state machines that a node can run, by name.
 ///
-/// Every cluster stores the name of its machine, on disk and on the wire. So a name must stay the same for as long as
-/// such a cluster exists. All nodes with members of a cluster must have its machine registered.
+/// Every cluster stores the name of its state machine on disk and sends the name to other nodes. A name must therefore
+/// stay the same for as long as a cluster uses it. Every node that hosts a member of a cluster must register the
+/// cluster's state machine.
 public struct MachineRegistry: Sendable {
     private var factories: [String: @Sendable (MachineConfiguration) throws -> sending HostedMachine] = [:]
     private var ranges: [String: ClosedRange<MachineVersion>] = [:]
     private var types: [String: ObjectIdentifier] = [:]
-    /// The machines that are known to be deterministic.
+    /// The names of the state machines that are known to be deterministic.
     private var proven: Set<String> = []
 
-    /// The machines that only the node itself uses.
+    /// The names of the node's internal state machines, which `names` omits.
     private var hidden: Set<String> = []
 
-    /// The types that have got a name only because it is the name of the type.
+    /// The types that were registered under their default name, which is the unqualified type name. `checkNames()` uses
+    /// the lists to detect name collisions.
     private var namesakes: [String: [any Any.Type]] = [:]
 
-    /// An empty registry.
+    /// Creates an empty registry.
     public init() {}
 
-    /// Registers a machine under its `registryName`. Replaces a machine that has the name already.
+    /// Registers a state machine under its `registryName`, replacing any state machine with that name.
     ///
-    /// If two types have the same default name, such as `Visits.Machine` and `Quota.Machine`, no node starts with this registry.
+    /// If two types have the same default name, such as `Visits.Machine` and `Quota.Machine`, a node refuses to start
+    /// with this registry.
     public mutating func register<Machine: StateMachine>(_ type: Machine.Type) {
         let name = Machine.registryName
         let others = namesakes[name, default: []].filter { $0 != type }
@@ -30,7 +33,8 @@ public struct MachineRegistry: Sendable {
         if name == String(describing: type) { namesakes[name] = others + [type] }
     }
 
-    /// Throws if one type would take over the clusters of another by accident.
+    /// Throws if two registered types have the same default name, because one type would then run on the other type's
+    /// data.
     package func checkNames() throws(FlotillaError) {
         guard let (name, types) = namesakes.filter({ $0.value.count > 1 }).min(by: { $0.key < $1.key }) else { return }
         throw FlotillaError(
@@ -41,7 +45,7 @@ public struct MachineRegistry: Sendable {
             """)
     }
 
-    /// Registers a machine under a name. Replaces a machine that has the name already.
+    /// Registers a state machine under `name`, replacing any state machine with that name.
     public mutating func register<Machine: StateMachine>(_ type: Machine.Type, as name: String) {
         proven.remove(name)
         namesakes[name] = nil
@@ -50,7 +54,7 @@ public struct MachineRegistry: Sendable {
         factories[name] = { MachineHost(try Machine(configuration: $0), aux: Machine.makeAux(configuration: $0)) }
     }
 
-    /// Registers a machine with a host of its own instead of `MachineHost`.
+    /// Registers a factory that creates a custom `HostedMachine` subclass instead of a `MachineHost`.
     package mutating func register(
         _ name: String, versions: ClosedRange<MachineVersion> = 0...0,
         _ make: @escaping @Sendable (MachineConfiguration) throws -> sending HostedMachine
@@ -61,8 +65,8 @@ public struct MachineRegistry: Sendable {
         factories[name] = make
     }
 
-    /// Registers a machine that is known to be deterministic. If a member's replies differ from those of others, the
-    /// fault is elsewhere.
+    /// Registers a state machine that is known to be deterministic. If the members of its cluster produce different
+    /// replies, the cause is assumed to be outside the state machine.
     package mutating func register<Machine: StateMachine>(
         proven type: Machine.Type, as name: String = Machine.registryName
     ) {
@@ -70,13 +74,14 @@ public struct MachineRegistry: Sendable {
         proven.insert(name)
     }
 
-    /// Registers a machine of the node itself, which `names` leaves out.
+    /// Registers an internal state machine of the node, which `names` omits.
     package mutating func register<Machine: StateMachine>(hidden type: Machine.Type) {
         register(proven: type)
         hidden.insert(Machine.registryName)
     }
 
-    /// Returns a registry that calls `report` with each ignored declaration of every state machine that it creates.
+    /// Returns a copy of this registry that calls `report` whenever it creates a state machine with a declaration that
+    /// Flotilla ignores because of its type.
     package func reportingIgnoredDeclarations(to report: @escaping @Sendable (String) -> Void) -> MachineRegistry {
         var registry = self
         for (name, make) in factories {
@@ -89,7 +94,7 @@ public struct MachineRegistry: Sendable {
         return registry
     }
 
-    /// Whether a machine is known to be deterministic.
+    /// Returns whether the named state machine was registered as known to be deterministic.
     package func isProven(_ name: String) -> Bool { proven.contains(name) }
 
     /// The names under which a type is registered, in alphabetical order.
@@ -97,16 +102,16 @@ public struct MachineRegistry: Sendable {
         names.filter { types[$0] == ObjectIdentifier(type) }
     }
 
-    /// The versions of a machine that this node can run; `nil` if it is not registered.
+    /// Returns the versions of the named state machine that this node can run, or `nil` if the name is not registered.
     public func versions(of name: String) -> ClosedRange<MachineVersion>? { ranges[name] }
 
     /// The registered names in alphabetical order.
     public var names: [String] { factories.keys.filter { !hidden.contains($0) }.sorted() }
 
-    /// Makes a machine in its first state.
+    /// Creates the named state machine in its initial state.
     ///
-    /// - Throws: `FlotillaError` with `unknownMachine`, or with `invalidArgument` and the machine's own error if it
-    ///   refuses the configuration.
+    /// - Throws: `FlotillaError` with `unknownMachine` if the name is not registered, or with `invalidArgument` and the
+    ///   state machine's own error if the state machine rejects the configuration.
     @_documentation(visibility: internal)
     public func makeMachine(
         named name: String, configuration: MachineConfiguration
@@ -121,9 +126,9 @@ public struct MachineRegistry: Sendable {
         }
     }
 
-    /// Makes a machine that is ready to restore a snapshot.
+    /// Creates the named state machine, and returns a restorer that loads a snapshot into it.
     ///
-    /// - Throws: like `makeMachine`.
+    /// - Throws: The same errors as `makeMachine`.
     @_documentation(visibility: internal)
     public func restoreMachine(
         named name: String, configuration: MachineConfiguration

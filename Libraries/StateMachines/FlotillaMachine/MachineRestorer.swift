@@ -1,43 +1,47 @@
 import FlotillaWire
 import NIOCore
 
-/// Restores a machine from a snapshot, on any thread, and hands it over once it is complete. Calls must not overlap.
+/// Restores a state machine from a snapshot on any thread, and returns the state machine from `finish()`. Calls must
+/// not overlap.
 ///
-/// Unchecked, because calls follow one another, and nothing else refers to the machine before it is handed over.
+/// The type is `@unchecked Sendable` because its calls are sequential, and nothing else references the state machine
+/// until `finish()` returns it.
 @_documentation(visibility: internal)
 public final class MachineRestorer: @unchecked Sendable {
-    /// `nil` once the machine was handed over or has refused a piece.
+    /// The state machine that is being restored, or `nil` after it has been returned, been discarded or rejected a
+    /// chunk.
     private var machine: HostedMachine?
     private var isComplete = false
 
-    /// Restores into a new machine that nothing else refers to.
+    /// Creates a restorer for a new state machine that nothing else references.
     public init(_ machine: sending HostedMachine) { self.machine = machine }
 
-    /// Restores the next piece of the state.
+    /// Restores the next chunk of the state.
     ///
-    /// - Throws: `WireError` if the machine refuses it, and on every later call.
+    /// - Throws: `WireError` if the state machine rejects the chunk. Every later call then throws too.
     public func restore(_ piece: ByteBuffer) throws(WireError) {
         let restored = try removeMachine()
         try restored.restore(piece)
         machine = restored
     }
 
-    /// Restores the next piece of the client sessions. They come before the state.
+    /// Restores the next chunk of the session table. Session chunks precede the chunks of the state.
     ///
-    /// - Throws: `WireError` if the piece is malformed, and on every later call.
+    /// - Throws: `WireError` if the chunk is malformed. Every later call then throws too.
     public func restoreSessions(_ piece: ByteBuffer) throws(WireError) {
         let restored = try removeMachine()
         try restored.restoreSessions(piece)
         machine = restored
     }
 
-    /// The memory of what was restored so far; `nil` if the machine has no estimate.
+    /// The estimated memory use of the partially restored state, or `nil` if the state machine provides no estimate.
     package var estimatedMemoryBytes: Int? { machine?.estimatedMemoryBytes }
 
-    /// Frees what was restored so far.
+    /// Frees the partially restored state machine.
     package func discard() { machine = nil }
 
-    /// Does the work that follows the last piece, so that `finish` is quick. Some machines decode their whole state then.
+    /// Completes the restore after the last chunk, so that `finish()` returns quickly. Some state machines decode their
+    /// whole state in this step.
     package func complete() throws(WireError) {
         guard !isComplete else { return }
         let restored = try removeMachine()
@@ -46,9 +50,10 @@ public final class MachineRestorer: @unchecked Sendable {
         isComplete = true
     }
 
-    /// Returns the restored machine.
+    /// Returns the restored state machine.
     ///
-    /// - Throws: `WireError` if pieces are missing, one was refused, or the machine was returned before.
+    /// - Throws: `WireError` if chunks are missing, if a chunk was rejected, or if the state machine has already been
+    ///   returned.
     public func finish() throws(WireError) -> sending HostedMachine {
         try complete()
         return try removeMachine()
@@ -59,7 +64,7 @@ public final class MachineRestorer: @unchecked Sendable {
             throw WireError(.malformed, "the machine was refused or handed over before")
         }
         machine = nil
-        // Safe, because no reference is left here.
+        // Sending the state machine is safe, because the restorer has just dropped its only reference.
         nonisolated(unsafe) let free = taken
         return free
     }

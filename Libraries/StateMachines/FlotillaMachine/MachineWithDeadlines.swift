@@ -3,33 +3,36 @@ import NIOCore
 
 /// A state machine whose timers are stored in its state, so that they survive restarts and leader changes.
 public protocol MachineWithDeadlines: StateMachine {
-    /// The running timers: their names, of at most 255 bytes, and when they fire.
+    /// The time at which each running timer fires, by timer name. A name can have at most 255 bytes.
     ///
-    /// A new leader sets all of them. After a change of the state, the leader reads them again within a second, and a
-    /// second later for each 10,000 of them. So call `Effects.setTimer` as well if a timer must not fire so late.
+    /// A new leader sets all of these timers. After the state changes, the leader reads the deadlines again within one
+    /// second, plus one second for every 10,000 deadlines. Call `Effects.setTimer` as well if a timer must not fire
+    /// that late.
     ///
-    /// A deadline that is still there after its timeout was handled fires again.
+    /// A deadline that is still listed after its timeout has been handled fires again.
     var deadlines: [String: LeaderTime] { get }
 }
 
-/// Keeps the timers of a leader in line with its machine's deadlines.
+/// Keeps a leader's timers synchronised with the `deadlines` property of its state machine.
 @usableFromInline
 struct DeadlineTimers {
-    /// Reading so many deadlines is allowed for each tick, on average.
+    /// The average number of deadlines that may be read per tick. With more deadlines, reads are spaced over several
+    /// ticks.
     private static let deadlinesPerTick = 10_000
-    /// So many deadlines fire again in a tick. A machine that never removes its deadlines must not flood its log.
+    /// The maximum number of expired deadlines that are set again per tick. The limit prevents a state machine that
+    /// never removes its deadlines from flooding its log with timeouts.
     private static let repeatsPerTick = 4
 
-    /// The deadlines as they were last read.
+    /// The state machine's deadlines at the time of the last `follow(_:effects:)` call.
     private var listed: [String: LeaderTime] = [:]
-    /// What the machine has done to timers by itself since then.
+    /// The timers that the state machine has set or cancelled through effects since `listed` was read.
     private var settings: [String: Effect.TimerSetting] = [:]
-    /// The timers that have fired and were not set again, with the index of their timeout.
+    /// The timers that have fired and have not been set again, with the log index of each timeout entry.
     private var fired: [String: LogIndex] = [:]
     private var isChanged = false
     private var ticksToSkip = 0
 
-    /// Notes which timers have fired in entries that are about to be applied.
+    /// Records the timeout events in `entries`. Called before the entries are applied.
     @usableFromInline
     mutating func noteTimeouts(in entries: ByteBuffer) {
         guard !listed.isEmpty || !settings.isEmpty else { return }
@@ -46,23 +49,23 @@ struct DeadlineTimers {
         }
     }
 
-    /// Notes that the state may have changed, with these effects.
+    /// Records that the state may have changed, and records the timer effects from position `start` of `effects` on.
     @usableFromInline
     mutating func note(_ effects: Effects, from start: Int) {
         isChanged = true
         for case .timer(let name, let setting) in effects.list[start...] { settings[name] = setting }
     }
 
-    /// Called at each tick.
+    /// Advances by one tick.
     ///
-    /// - Returns: whether to read the deadlines now.
+    /// - Returns: Whether the caller should now read the deadlines and pass them to `follow(_:effects:)`.
     mutating func tick() -> Bool {
         guard ticksToSkip > 0 else { return isChanged }
         ticksToSkip -= 1
         return false
     }
 
-    /// Sets the timers that are new or changed, and cancels those that are not listed any more.
+    /// Sets timers for new or changed deadlines, and cancels the timers of deadlines that have been removed.
     mutating func follow(_ deadlines: [String: LeaderTime], effects: inout Effects) {
         let gone = listed.keys.filter { deadlines[$0] == nil && settings[$0] == nil }
         for name in gone.sorted() { effects.cancelTimer(name) }

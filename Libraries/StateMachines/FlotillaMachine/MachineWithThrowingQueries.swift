@@ -1,17 +1,19 @@
 import FlotillaWire
 import NIOCore
 
-/// A state machine whose `answer` may throw. Declare it beside `CodableMachine` or `StateMachine`.
+/// A state machine whose `answer` method can throw. Declare this conformance in addition to `CodableMachine` or
+/// `StateMachine`.
 ///
-/// The caller gets a `FlotillaError` with `refused`, whose message has the description of the error. If it must tell errors
-/// apart, answer with a `Result` instead. Such a machine can't answer by `lookUp`.
+/// The client receives a `FlotillaError` with `refused`, whose message contains the description of the thrown error. If
+/// the client must distinguish between errors, return a `Result` instead. A conforming state machine cannot use
+/// `lookUp`.
 public protocol MachineWithThrowingQueries: StateMachine {
     /// The state machine's `Query` type, which the compiler infers from the throwing `answer`.
     associatedtype ThrowingQuery: WireCodable
     /// The state machine's `Answer` type, which the compiler infers from the throwing `answer`.
     associatedtype ThrowingAnswer: WireCodable
 
-    /// Answers a query from the current state, or refuses it.
+    /// Returns the result of a query from the current state, or throws to reject the query.
     func answer(_ query: ThrowingQuery, at context: QueryContext) throws -> ThrowingAnswer
 }
 

@@ -1,9 +1,9 @@
 import FlotillaWire
 import NIOCore
 
-/// A value without content, for machines that need no query, reply, message or aux value.
+/// An empty value, for state machines that need no query, reply, message or `Aux` type.
 public struct Nothing: WireCodable, Hashable {
-    /// The only value.
+    /// Creates the empty value.
     public init() {}
     public init(from reader: inout WireReader) throws(WireError) {}
     public func encode(into buffer: inout ByteBuffer) {}

@@ -3,13 +3,14 @@ import NIOCore
 
 /// The result of `StateMachine.lookUp`.
 public enum QueryOutcome<Answer: Sendable>: Sendable {
-    /// The answer.
+    /// The result of the query, computed from the state alone.
     case answer(Answer)
-    /// The answer needs the commands at these indexes, which may be in any order and repeated. `then` makes the answer
-    /// from them.
+    /// The query needs the commands at these log indexes, which can be in any order and can repeat. `then` computes the
+    /// result from the commands.
     ///
-    /// `then` is called once, on any thread; the machine may have applied more commands by then. It returns `nil` if a
-    /// command is gone or is not the expected one. The query is then looked up again in the current state.
+    /// `then` is called once, on any thread, possibly after the state machine has applied more commands. The closure
+    /// must return `nil` if a command has been compacted or is not the expected command. The node then calls `lookUp`
+    /// again on the current state.
     case read([LogIndex], then: @Sendable (ReadEntries) -> Answer?)
 }
 
@@ -19,28 +20,30 @@ public struct ReadEntries: Sendable {
     public let indexes: [LogIndex]
     private let payloads: [ByteBuffer?]
 
-    /// Commands in their machine's encoding, one for each index; `nil` for one that is gone.
+    /// Creates a value from encoded commands, one for each index. An element is `nil` if the command is no longer in
+    /// the log.
     public init(of indexes: [LogIndex], payloads: [ByteBuffer?]) {
         precondition(indexes.count == payloads.count, "\(payloads.count) commands for \(indexes.count) indexes")
         self.indexes = indexes
         self.payloads = payloads
     }
 
-    /// The commands in encoded entries, one for each index; `nil` for one that is gone. An entry that is no command, or
-    /// has another index, counts as gone.
+    /// Extracts the commands from encoded log entries, one for each index. A command is `nil` if its entry is missing,
+    /// is not a command or has a different index.
     ///
-    /// - Parameter entries: header and body of each, already verified.
+    /// - Parameter entries: The header and body of each entry, already verified.
     public init(of indexes: [LogIndex], entries: [ByteBuffer?]) {
         precondition(indexes.count == entries.count, "\(entries.count) entries for \(indexes.count) indexes")
         self.indexes = indexes
         payloads = zip(indexes, entries).map { index, entry in entry.flatMap { Self.payload(of: $0, at: index) } }
     }
 
-    /// The command at a position of `indexes`; `nil` if it is gone. Shares memory with what was read.
+    /// Returns the command for `indexes[position]`, or `nil` if the command is no longer in the log. The result shares
+    /// storage with the buffer that was read.
     public subscript(position: Int) -> ByteBuffer? { payloads[position] }
 
-    /// The command with an index; `nil` if it is gone or was not requested. Searches all indexes, so use the subscript
-    /// for many commands.
+    /// Returns the command at a log index, or `nil` if the command is no longer in the log or was not requested. This
+    /// method searches linearly, so use the subscript to access many commands.
     public func payload(at index: LogIndex) -> ByteBuffer? {
         indexes.firstIndex(of: index).flatMap { payloads[$0] }
     }
@@ -58,17 +61,18 @@ public struct ReadEntries: Sendable {
     }
 }
 
-/// A query that needs commands from the log, independent of the machine's types.
+/// A type-erased query that must read commands from the log before it can produce its result.
 @_documentation(visibility: internal)
 public struct PendingRead: Sendable {
     /// The indexes of the commands.
     public let indexes: [LogIndex]
-    /// Appends the encoded answer to `buffer`.
+    /// Computes the query's result from `entries`, and appends the encoded result to `buffer`.
     ///
-    /// Returns whether it did. If not, the buffer is unchanged, and the query must be looked up again.
+    /// Returns `false` if the entries cannot produce a result. The buffer is then unchanged, and the caller must run
+    /// the query again.
     public let finish: @Sendable (_ entries: ReadEntries, _ buffer: inout ByteBuffer) -> Bool
 
-    /// A query with these parts.
+    /// Creates a pending read of the commands at `indexes`.
     @inlinable
     public init(
         indexes: [LogIndex], finish: @escaping @Sendable (_ entries: ReadEntries, _ buffer: inout ByteBuffer) -> Bool

@@ -1,72 +1,75 @@
 import FlotillaWire
 import NIOCore
 
-/// The replies to a run of entries, in one buffer.
+/// The replies to a batch of applied log entries, stored in one buffer.
 ///
-/// If nobody waits for them, the members may still compare their checksum. Then only that is kept.
+/// If no client waits for the replies, only their checksum is kept, which members compare to detect divergence.
 @_documentation(visibility: internal)
 public struct Replies: Sendable {
     @usableFromInline var buffer = ByteBuffer()
     @usableFromInline var endings: [Int] = []
 
-    /// The encoded replies, one after the other.
+    /// The encoded replies, concatenated in log order.
     public var bytes: ByteBuffer { buffer }
-    /// The end of each reply in `bytes`. It starts at the end of the previous one.
+    /// The end offset of each reply in `bytes`. Each reply starts at the end offset of the previous reply.
     public var ends: [Int] { endings }
-    /// The length of the reply at a position.
+    /// Returns the length in bytes of the reply at `position` in `ends`.
     @inlinable
     public func length(at position: Int) -> Int { endings[position] - (position == 0 ? 0 : endings[position - 1]) }
-    /// Why a command has no reply from the machine.
+    /// The reason why a command has no reply from the state machine.
     public enum Refusal: Sendable, Equatable {
-        /// The machine can't read the command. No member has applied it.
+        /// The state machine cannot decode the command. No member has applied the command.
         case unreadable
-        /// The session does not exist or has ended. No member has applied the command.
+        /// The command's session does not exist or has expired. No member has applied the command.
         case unknownSession
         /// The command was applied before, but its reply is no longer stored.
         case replyGone
     }
 
-    /// The commands without a reply from the machine. Positions refer to `ends` and ascend.
+    /// The commands that have no reply from the state machine, with the reason. Each position is an index into `ends`,
+    /// and the positions ascend.
     public private(set) var refused: [(position: Int, refusal: Refusal)] = []
 
-    /// Commands that were applied before, with the index at which that happened. Positions refer to `ends` and ascend.
+    /// The retried commands that had already been applied, with the log index of the original command. Each position is
+    /// an index into `ends`, and the positions ascend.
     public private(set) var repeated: [(position: Int, index: LogIndex)] = []
 
-    /// Commands whose reply comes later, with the index to which the machine will reply: their own, or that of an
-    /// earlier copy. Positions refer to `ends` and ascend.
+    /// The commands whose replies are deferred, with the log index to which the state machine will reply. For a retried
+    /// command, that index belongs to the original command. Each position is an index into `ends`, and the positions
+    /// ascend.
     public private(set) var withheld: [(position: Int, index: LogIndex)] = []
 
-    /// Whether the replies are kept, or only their checksum.
+    /// Whether the replies are stored. If `false`, only their checksum is computed.
     public private(set) var areKept = true
-    /// The checksum of the replies before those in `buffer`.
+    /// The running checksum of all earlier replies, excluding the replies that are still in `buffer`.
     @usableFromInline var sum: UInt32 = 0
 
-    /// The checksum of all replies in order. It does not depend on how they were split into runs.
+    /// The checksum of all replies in log order. The value does not depend on how the entries were split into batches.
     public var checksum: UInt32 {
         areKept ? buffer.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: sum) } : sum
     }
 
-    /// No replies.
+    /// Creates an empty collection of replies.
     public init() {}
 
-    /// Starts the next run and reuses the memory.
+    /// Removes all replies to prepare for the next batch of entries, and keeps the allocated capacity.
     ///
     /// - Parameters:
-    ///   - keepsReplies: whether to keep the replies, not only their checksum.
-    ///   - checksum: the checksum of the runs before.
+    ///   - keepsReplies: Whether to store the replies in addition to computing their checksum.
+    ///   - checksum: The checksum of the replies to all earlier batches.
     public mutating func begin(keepsReplies: Bool, continuing checksum: UInt32) {
         removeAll()
         areKept = keepsReplies
         sum = checksum
     }
 
-    /// Adds replies to the checksum.
+    /// Adds encoded replies to the checksum without storing them. `areKept` must be `false`.
     package mutating func add(_ replies: ByteBuffer) {
         precondition(!areKept, "replies that are kept have ends")
         sum = replies.withUnsafeReadableBytes { Checksum.crc32c($0, continuing: sum) }
     }
 
-    /// Removes everything and reuses the memory.
+    /// Removes all replies and resets the checksum, but keeps the allocated capacity.
     public mutating func removeAll() {
         areKept = true
         sum = 0
@@ -84,7 +87,8 @@ public struct Replies: Sendable {
         appendNothing()
     }
 
-    /// Adds a command whose reply comes later, to the command at an index.
+    /// Adds an empty placeholder for a command whose reply is deferred. The state machine will reply to the log index
+    /// `index`.
     @usableFromInline
     mutating func append(withheldFrom index: LogIndex) {
         guard areKept else { return }
@@ -92,14 +96,14 @@ public struct Replies: Sendable {
         appendNothing()
     }
 
-    /// Adds the reply that was given before, to the command at an index.
+    /// Adds the cached reply for a retried command that was originally applied at `index`.
     @usableFromInline
     mutating func append(encoded reply: ByteBuffer, from index: LogIndex) {
         if areKept { repeated.append((endings.count, index)) }
         append(endOf: reply, from: reply.readerIndex)
     }
 
-    /// Adds an encoded reply: everything in a buffer from an index on.
+    /// Adds an already encoded reply, which consists of the bytes of `other` from offset `start` to the end.
     @inlinable
     mutating func append(endOf other: ByteBuffer, from start: Int) {
         other.withUnsafeReadableBytes { bytes in
@@ -118,7 +122,7 @@ public struct Replies: Sendable {
         buffer.clear()
     }
 
-    /// Adds an empty reply, for an entry that is no command.
+    /// Adds an empty reply, for an entry that is not a command or has no reply.
     @inlinable
     mutating func appendNothing() { if areKept { endings.append(buffer.writerIndex) } }
 }

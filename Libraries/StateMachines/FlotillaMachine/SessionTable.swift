@@ -2,75 +2,79 @@ import FlotillaMemory
 import FlotillaWire
 import NIOCore
 
-/// The client sessions of a cluster. They make sure that a command takes effect only once, even if the client sends it
-/// again after a timeout or to another leader (Ongaro 2014, section 6.3).
+/// The client sessions of a cluster. Sessions ensure that a command takes effect only once, even if the client retries
+/// the command after a timeout or on another leader (Ongaro 2014, section 6.3).
 ///
-/// The table is part of the replicated state: only entries of the log change it, it is the same on every member, and
-/// snapshots contain it. A session's number is the index of the entry that registered it.
+/// The table is part of the replicated state: only log entries change the table, it is the same on every member, and
+/// snapshots contain it. A session's ID is the index of the entry that registered the session.
 @_documentation(visibility: internal)
 public struct SessionTable: Sendable {
-    /// What to do with a command of a session.
+    /// The result of checking whether a session's command is a duplicate.
     public enum Admission: Equatable, Sendable {
-        /// It is new: apply it.
+        /// The command is new, and must be applied.
         case new
-        /// It was applied before, at this index, with this reply.
+        /// The command was already applied at the given index, and produced the given reply.
         case repeated(ByteBuffer, at: LogIndex)
-        /// It was applied before, at this index, and the machine will reply later.
+        /// The command was already applied at the given index, and its reply is still deferred.
         case withheld(at: LogIndex)
-        /// It was applied before, but its reply is no longer kept.
+        /// The command was already applied, but its reply is no longer cached.
         case replyGone
-        /// The session does not exist or has ended: do not apply the command.
+        /// The session does not exist or has expired, so the command must not be applied.
         case unknownSession
     }
 
     fileprivate struct Session: Sendable {
         var id: UInt64
         var home: NodeName?
-        /// In milliseconds; 0 if the session has none of its own.
+        /// The session lease in milliseconds, or 0 if the leader's default lease applies.
         var lease: UInt32 = 0
         var lowestOpen: UInt64 = 1
         var replies = KeptReplies()
     }
 
-    /// In ascending order of their numbers, which is the order in which they began.
+    /// The sessions in ascending order of ID, which is the order in which they were registered.
     private var sessions: [Session] = []
-    /// The position of the session that sent the last command. Most commands follow one of the same session.
+    /// The position in `sessions` of the session that sent the last command. Checked first in lookups, because
+    /// consecutive commands usually come from the same session.
     private var recent = 0
-    /// The commands to which the machine will reply later, by their indexes.
+    /// The session and serial number of each command whose reply is deferred, by log index.
     private var withheld: [LogIndex: (session: UInt64, serial: UInt64)] = [:]
-    /// How many sessions have ended since this table was made on this member.
+    /// The number of sessions that have been removed since this member created the table. The counter is not
+    /// replicated.
     public private(set) var ends: UInt64 = 0
-    /// How many commands were abandoned since then: their clients stopped waiting before the machine replied.
+    /// The number of deferred replies for which clients have stopped waiting since this member created the table.
     public private(set) var abandonedReplies: UInt64 = 0
 
-    /// A table without sessions.
+    /// Creates a table without sessions.
     public init() {}
 
-    /// About the memory of a session with a few short replies.
+    /// The approximate memory use in bytes of a session with a few short cached replies.
     static let sessionBytes = 512
 
     /// The number of sessions.
     public var count: Int { sessions.count }
-    /// The memory that the next command needs if it belongs to the same session as the last.
+    /// The memory ranges to prefetch for the next command, assuming that it comes from the same session as the last
+    /// command.
     var memory: [MemoryRange] {
         recent < sessions.count ? [MemoryRange(of: sessions)] + sessions[recent].replies.memory : []
     }
 
-    /// The numbers of all sessions, ascending.
+    /// The IDs of all sessions, in ascending order.
     public var ids: [UInt64] { sessions.map(\.id) }
 
     /// Whether a session exists.
     public func contains(_ id: UInt64) -> Bool { position(of: id) != nil }
 
-    /// The node that a session's client has named as its own.
+    /// Returns the node that the session's client named as its local node, or `nil` if there is no such node or
+    /// session.
     public func home(of id: UInt64) -> NodeName? { position(of: id).flatMap { sessions[$0].home } }
 
-    /// The lease that a session began with; `nil` if it has none of its own, so that the leader's setting applies.
+    /// Returns the lease with which a session was registered, or `nil` if the leader's default lease applies.
     public func lease(of id: UInt64) -> Duration? {
         position(of: id).flatMap { sessions[$0].lease > 0 ? .milliseconds(sessions[$0].lease) : nil }
     }
 
-    /// Begins a session.
+    /// Adds a session with the given ID.
     public mutating func register(_ id: UInt64, home: NodeName? = nil, leaseMilliseconds: UInt32? = nil) {
         insert(Session(id: id, home: home, lease: leaseMilliseconds ?? 0))
     }
@@ -84,7 +88,7 @@ public struct SessionTable: Sendable {
         }
     }
 
-    /// Ends sessions. Ignores those that do not exist.
+    /// Removes the sessions with the given IDs. Ignores unknown IDs.
     public mutating func expire(_ ids: [UInt64]) {
         for id in ids {
             guard let position = position(of: id) else { continue }
@@ -101,7 +105,7 @@ public struct SessionTable: Sendable {
         return place < sessions.count && sessions[place].id == id ? place : nil
     }
 
-    /// The position of the first session whose number is not below `id`.
+    /// Returns the position of the first session whose ID is not below `id`.
     private func place(of id: UInt64) -> Int {
         guard let last = sessions.last, last.id >= id else { return sessions.count }
         var (low, high) = (0, sessions.count - 1)
@@ -112,13 +116,14 @@ public struct SessionTable: Sendable {
         return low
     }
 
-    /// Whether a command is a copy of one that was applied, and so changes nothing.
+    /// Returns whether the command with this session and serial number has already been applied, so that a retry has no
+    /// effect.
     package func hasApplied(_ place: CommandPrefix.Session) -> Bool {
         guard let position = position(of: place.id) else { return false }
         return place.serial < sessions[position].lowestOpen || sessions[position].replies.slot(of: place.serial) != nil
     }
 
-    /// Decides what to do with a command, and drops the replies that its client no longer needs.
+    /// Checks whether a command is new or a duplicate, and drops the cached replies that its client has acknowledged.
     public mutating func admit(_ place: CommandPrefix.Session) -> Admission {
         guard let position = position(of: place.id) else { return .unknownSession }
         recent = position
@@ -126,7 +131,8 @@ public struct SessionTable: Sendable {
         return sessions[position].admit(place)
     }
 
-    /// Records the commands for whose late replies the client has stopped waiting.
+    /// Stops tracking the session's deferred replies with serial numbers below `serial`, because the client no longer
+    /// waits for them, and counts them in `abandonedReplies`.
     private mutating func noteAbandoned(below serial: UInt64, by session: Session) {
         guard serial > session.lowestOpen else { return }
         for entry in session.replies.unanswered(below: serial) {
@@ -135,10 +141,10 @@ public struct SessionTable: Sendable {
         }
     }
 
-    /// Whether a client still waits for a late reply to the command at an index.
+    /// Returns whether a client still waits for the deferred reply to the command at the log index `entry`.
     public func isAwaited(_ entry: LogIndex) -> Bool { withheld[entry] != nil }
 
-    /// Keeps the reply that `write` appends, for a command that `admit` found to be new.
+    /// Caches the reply that `write` appends, for a command that `admit` reported as new.
     public mutating func keep(
         _ place: CommandPrefix.Session, at entry: LogIndex, _ write: (inout ByteBuffer) -> Void
     ) {
@@ -155,7 +161,8 @@ extension SessionTable.Session {
             lowestOpen = place.lowestOpenSerial
             replies.drop(below: lowestOpen)
         }
-        // The client has seen the reply. This is an old copy of the command that arrives late.
+        // A serial number below `lowestOpen` is a delayed duplicate of a command whose reply the client has
+        // acknowledged.
         guard place.serial >= lowestOpen else { return .replyGone }
         guard let slot = replies.slot(of: place.serial) else { return .new }
         if slot.isWithheld { return .withheld(at: slot.index) }
@@ -164,14 +171,14 @@ extension SessionTable.Session {
 }
 
 extension SessionTable {
-    /// Records that the machine will reply later to a command that `admit` found to be new.
+    /// Records that the state machine has deferred the reply to a command that `admit` reported as new.
     public mutating func withhold(_ place: CommandPrefix.Session, at entry: LogIndex) {
         guard let position = position(of: place.id) else { return }
         sessions[position].replies.withhold(place.serial, at: entry)
         withheld[entry] = (place.id, place.serial)
     }
 
-    /// Keeps the late reply to the command at an index, if the command belongs to a session.
+    /// Caches the deferred reply to the command at the log index `entry`, if a session still waits for that reply.
     public mutating func fulfil(_ entry: LogIndex, _ reply: ByteBuffer) {
         guard let place = withheld.removeValue(forKey: entry), let position = position(of: place.session) else {
             return
@@ -183,16 +190,17 @@ extension SessionTable {
 // MARK: - Snapshots
 
 extension SessionTable {
-    /// The approximate length of a piece.
+    /// The approximate size in bytes of a snapshot chunk.
     private static let pieceBytes = 256 << 10
 
-    /// Encodes the sessions for a snapshot, in pieces of whole sessions in ascending order. Equal tables give equal
-    /// pieces.
+    /// Encodes the sessions for a snapshot, as chunks of whole sessions in ascending order of ID. Equal tables produce
+    /// identical chunks.
     ///
-    /// A session is its number, the name of its node (empty for none), its lowest open serial, and a list of the
-    /// commands applied from that serial on. Each of these is the serial, the index, a byte for the reply (0: no longer
-    /// kept, 1: kept, 2: comes later), and the reply. Before a session with a lease of its own stand eight zero bytes, which
-    /// releases before 0.3 refuse, and the lease.
+    /// Each session consists of its ID, the name of its client's node (empty if there is none), its lowest
+    /// unacknowledged serial number, and a list of the applied commands from that serial number on. Each command
+    /// consists of its serial number, its log index, a status byte (0: reply dropped, 1: reply cached, 2: reply
+    /// deferred) and the reply. A session with its own lease is preceded by eight zero bytes and the lease. Releases
+    /// before 0.3 reject those zero bytes.
     public func encodedPieces() -> [ByteBuffer] {
         var pieces: [ByteBuffer] = []
         var piece = ByteBuffer()
@@ -222,9 +230,9 @@ extension SessionTable {
         }
     }
 
-    /// Restores the next piece of a snapshot.
+    /// Adds the sessions in the next chunk of a snapshot.
     ///
-    /// - Throws: `WireError` if it is malformed, or contains a session twice.
+    /// - Throws: `WireError` if the chunk is malformed, or if a session occurs twice.
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) {
         var reader = WireReader(piece)
         while reader.remaining > 0 {

@@ -55,7 +55,8 @@ extension StateMachine {
         sessions: inout SessionTable, replies: inout Replies?, effects: inout Effects
     ) throws(MachineFailure) {
         let (prefix, place) = Self.prefix(in: entries, at: body, length: Int(header.bodyLength))
-        // A faulty client has sent something that is no command. It is in the log, so every member skips it.
+        // A faulty client has sent a command with an invalid prefix. The entry is already in the log, so every member
+        // skips it.
         guard let prefix else {
             effects.noteSkipped(header.index, WireError(.malformed, "unknown command prefix"))
             replies?.append(.unreadable)
@@ -94,7 +95,8 @@ extension StateMachine {
         if !effects.lateReplies.isEmpty { noteLateReplies(&effects, &sessions) }
     }
 
-    /// The length of a command's prefix, and its place in a session; `nil` if the prefix is unknown.
+    /// Parses the prefix of the command at offset `body`. Returns the prefix's length, which is `nil` if the prefix is
+    /// invalid, and the command's session ID and serial number, which are `nil` if the command has no session.
     @inlinable
     static func prefix(
         in entries: ByteBuffer, at body: Int, length: Int
@@ -106,9 +108,11 @@ extension StateMachine {
         }
     }
 
-    /// Applies the command in these bytes; `nil` if it is skipped.
+    /// Decodes and applies the command in `length` bytes at offset `start` of `entries`. Returns `nil` if the command
+    /// is skipped because it cannot be decoded.
     ///
-    /// - Throws: what the machine throws, or `UnreadableCommand` if a leader could read what this code can't.
+    /// - Throws: Any error from the state machine, or `UnreadableCommand` if this code cannot decode a command that a
+    ///   leader has validated.
     @inlinable
     mutating func apply(
         _ entries: ByteBuffer, _ start: Int, _ length: Int, mark: UInt16, at context: ApplyContext,
@@ -121,20 +125,23 @@ extension StateMachine {
         }
         if let direct { return direct }
         guard let payload = entries.getSlice(at: start, length: length) else { return nil }
-        // A leader whose code lacks the cluster's version may have checked the command at another one.
+        // Trust the leader's validation only if it used the version that is active at this entry. A leader whose code
+        // lacks the cluster's version may have validated the command against another version.
         let isChecked = mark == EntryHeader.mark(checkedAt: context.machineVersion)
         var reader = WireReader(command: payload, isChecked: isChecked)
         let command: Command
         do { command = try Self.readCommand(from: &reader, at: context.machineVersion) } catch {
             if isChecked { throw UnreadableCommand(type: Command.self, reason: error) }
-            // Nobody knows whether any code could read it. If members halted here, any client could halt them all.
+            // Skip the command instead of halting, because no leader has validated it at this version. Otherwise, any
+            // client could halt all members by sending a malformed command.
             effects.noteSkipped(context.index, error)
             return nil
         }
         return try apply(command, at: context, effects: &effects)
     }
 
-    /// Passes on the floor that a noop may have behind its version.
+    /// Calls `raiseNumbers(to:at:)` if the no-op entry contains a minimum value for the state machine's counters after
+    /// the version.
     @usableFromInline
     mutating func applyFloor(inNoop entries: ByteBuffer, at body: Int, _ header: EntryHeader, version: MachineVersion) {
         guard header.bodyLength >= 12, let floor: UInt64 = entries.getInteger(at: body + 4, endianness: .little) else {
@@ -146,12 +153,13 @@ extension StateMachine {
         raiseNumbers(to: min(floor, Limits.entryTime / 1_000), at: context)
     }
 
-    /// Changes the machine version, and tells the machine.
+    /// Switches to the state machine version `next` if that version is higher, and delivers `versionChanged`. Throws if
+    /// this code does not support the resulting version.
     @inlinable
     mutating func change(
         _ version: inout MachineVersion, to next: MachineVersion?, _ header: EntryHeader, _ effects: inout Effects
     ) throws(MachineFailure) {
-        // A new leader may not know of the last rise yet, and name a lower version.
+        // Ignore a lower version. A new leader may propose one because it has not applied the latest upgrade yet.
         guard let next, next > version || !Self.versions.contains(version) else { return }
         guard Self.versions.contains(max(next, version)) else {
             throw MachineFailure(index: header.index, needs: max(next, version), of: Self.versions)
@@ -182,7 +190,8 @@ extension StateMachine {
     }
 }
 
-/// Whether to apply a command of a session. If not, this adds its reply.
+/// Returns whether a session's command is new and must be applied. Otherwise, appends the cached reply or the reason
+/// for its absence to `replies`.
 @usableFromInline
 func shouldApply(_ place: CommandPrefix.Session, _ sessions: inout SessionTable, _ replies: inout Replies?) -> Bool {
     switch sessions.admit(place) {
@@ -195,47 +204,50 @@ func shouldApply(_ place: CommandPrefix.Session, _ sessions: inout SessionTable,
     return false
 }
 
-/// Finishes an event. It has no caller whose reply could be withheld, but others may have got theirs.
+/// Cleans up after the state machine has handled an event. Ignores any `withholdReply()` call, because an event has no
+/// client, and stores the deferred replies that the state machine has sent to earlier commands.
 @usableFromInline
 func finishEvent(_ effects: inout Effects, _ sessions: inout SessionTable) {
     _ = effects.resetReplyWithheld()
     if !effects.lateReplies.isEmpty { noteLateReplies(&effects, &sessions) }
 }
 
-/// Stores late replies in the sessions, where a client that asks again finds them.
+/// Caches the deferred replies from `effects` in the sessions, so that a client that retries a command receives its
+/// reply.
 @usableFromInline
 func noteLateReplies(_ effects: inout Effects, _ sessions: inout SessionTable) {
     for (index, reply) in effects.lateReplies { sessions.fulfil(index, reply) }
     effects.lateReplies.removeAll()
 }
 
-/// The event in an entry.
+/// Decodes the event in the entry whose body starts at offset `body`. Returns `nil` if the entry has no valid event.
 @usableFromInline
 func machineEvent(_ header: EntryHeader, _ entries: ByteBuffer, at body: Int) -> MachineEvent? {
     entries.getSlice(at: body, length: Int(header.bodyLength)).flatMap { MachineEvent(header.kind, body: $0) }
 }
 
-/// Begins a session. Its entry may name the node of its client, and after that its lease.
+/// Registers a session from a `sessionRegister` entry. The entry's body optionally contains the client's node, followed
+/// by the session lease.
 @usableFromInline
 func registerSession(in entries: ByteBuffer, at body: Int, _ header: EntryHeader, _ sessions: inout SessionTable) {
     var reader = WireReader(entries.getSlice(at: body, length: Int(header.bodyLength)) ?? ByteBuffer())
-    // The leader made the entry. What can't be read counts as missing on every member.
+    // Treat an undecodable field as absent. The leader wrote the entry, and every member reaches the same result.
     let home = try? reader.optionalNodeName()
     let lease: UInt32? = try? reader.integer()
     sessions.register(header.index.rawValue, home: home, leaseMilliseconds: lease)
 }
 
-/// The sessions that an entry ends.
+/// Returns the IDs of the sessions that a `sessionExpire` entry removes.
 @usableFromInline
 func expiredSessions(in entries: ByteBuffer, at body: Int, _ header: EntryHeader) -> [UInt64] {
     guard let bytes = entries.getSlice(at: body, length: Int(header.bodyLength)) else { return [] }
     var reader = WireReader(bytes)
-    // The leader made the entry. One that can't be read ends no session on any member.
+    // Treat an undecodable list as empty. The leader wrote the entry, and every member reaches the same result.
     return (try? reader.list(limit: Limits.sessionsPerRequest) { (reader) throws(WireError) in try reader.integer() })
         ?? []
 }
 
-/// The machine version that a noop makes effective; `nil` if it names none.
+/// Returns the state machine version that a no-op entry activates, or `nil` if the entry contains no version.
 @usableFromInline
 func machineVersion(inNoop entries: ByteBuffer, at body: Int, _ header: EntryHeader) -> MachineVersion? {
     guard header.bodyLength >= 4 else { return nil }

@@ -4,33 +4,33 @@ import NIOCore
 extension StateMachine {
     /// The name of the type, without its module.
     public static var registryName: String { String(describing: Self.self) }
-    /// Version 0 only.
+    /// By default, a state machine supports only version 0.
     public static var versions: ClosedRange<MachineVersion> { 0...0 }
-    /// `false`.
+    /// By default, `false`, so members do not compare their snapshots.
     public static var hasComparableSnapshots: Bool { false }
-    /// None.
+    /// By default, no fields are declared as removed.
     public static var droppedFields: Set<String> { [] }
-    /// None. Only a `CodableMachine` can detect ignored declarations.
+    /// Empty by default, because only a `CodableMachine` can detect ignored declarations.
     public var _ignoredDeclarations: [String] { [] }
-    /// No values.
+    /// By default, the state machine contributes no values to overviews and metrics.
     public var overview: [NamedValue] { [] }
-    /// `nil`: the size is unknown.
+    /// By default, `nil`, which means that the size is unknown.
     public var estimatedLiveBytes: Int? { nil }
 
-    /// `nil`: the node uses the size of the last snapshot.
+    /// By default, `nil`, so the node uses the size of the last snapshot as the estimate.
     public var estimatedMemoryBytes: Int? { nil }
 
-    /// `false`: no command is rejected when memory or disk space is low.
+    /// Returns `false` by default, so no command is rejected when memory or disk space is low.
     public func mayGrow(_ command: Command) -> Bool { false }
-    /// Reads whatever `Command` can read.
+    /// Decodes the command with `Command.init(from:)`, regardless of `version`.
     @inlinable
     public static func readCommand(
         from reader: inout WireReader, at version: MachineVersion
     ) throws(WireError) -> Command { try Command(from: &reader) }
-    /// Leaves every command to `readCommand`.
+    /// Returns `false` by default, so the leader validates every command with `readCommand`.
     @inlinable
     public static func recognizesEncoded(_ command: UnsafeRawBufferPointer) -> Bool { false }
-    /// Leaves every command to `readCommand` and `apply`.
+    /// Returns `nil` by default, so every command is decoded by `readCommand` and passed to `apply`.
     @inlinable
     public mutating func applyEncoded(
         _ command: UnsafeRawBufferPointer, at context: ApplyContext, effects: inout Effects
@@ -51,14 +51,14 @@ extension StateMachine {
     public func handle(
         _ event: AuxEvent<AuxCommand>, aux: inout Aux, at context: AuxContext, effects: inout Effects
     ) -> AuxReply? { nil }
-    /// Returns what `answer` returns.
+    /// Returns the result of `answer(_:at:)`, without reading the log.
     @inlinable
     public func lookUp(_ query: Query, at context: QueryContext) -> QueryOutcome<Answer> {
         .answer(answer(query, at: context))
     }
-    /// Returns `nil`: the machine has no snapshots.
+    /// Returns `nil`, because a state machine does not support snapshots by default.
     public func snapshot() -> StateSnapshot? { nil }
-    /// Throws: the machine has no snapshots.
+    /// Always throws, because a state machine does not support snapshots by default.
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) {
         throw WireError(.malformed, "the machine knows no snapshots")
     }
@@ -67,6 +67,6 @@ extension StateMachine {
 }
 
 extension StateMachine where Aux == Nothing {
-    /// The only value of `Nothing`.
+    /// Returns an empty `Aux` value, for state machines that declare no `Aux` type.
     public static func makeAux(configuration: MachineConfiguration) -> Nothing { Nothing() }
 }

@@ -1,15 +1,15 @@
 import FlotillaWire
 import NIOCore
 
-/// The reply of a machine whose `apply` returns nothing. It has no bytes.
+/// The reply of a state machine whose `apply` returns nothing. The encoding is empty.
 public struct NoReply: WireCodable, Hashable {
-    /// The only value.
+    /// Creates the empty reply.
     public init() {}
     public init(from reader: inout WireReader) throws(WireError) {}
     public func encode(into buffer: inout ByteBuffer) {}
 }
 
-// A machine implements one of the two forms of `apply`, and gets the other one here.
+// A state machine implements `apply` either with or without a reply. The extensions below supply the other form.
 
 extension StateMachine {
     /// Applies a command, and drops the reply.
@@ -18,7 +18,8 @@ extension StateMachine {
         let _: Reply = try apply(command, at: context, effects: &effects)
     }
 
-    /// Calls the machine's own `apply`. Where `Reply` is known to be `NoReply`, the name means the unavailable one below.
+    /// Calls the state machine's own `apply` that returns nothing. This helper is needed because, in the extension
+    /// where `Reply` is `NoReply`, a direct call would resolve to the unavailable overload.
     @inlinable
     mutating func applyWithoutReply(_ command: Command, at context: ApplyContext, effects: inout Effects) throws {
         let _: Void = try apply(command, at: context, effects: &effects)
@@ -33,7 +34,8 @@ extension StateMachine where Reply == NoReply {
         return NoReply()
     }
 
-    /// Makes a machine without `apply` a compile error. The two defaults would otherwise call each other without end.
+    /// Turns a missing `apply` implementation into a compile error. The two default implementations would otherwise
+    /// call each other infinitely.
     @available(
         *, unavailable,
         message: """

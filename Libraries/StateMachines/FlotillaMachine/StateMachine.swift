@@ -1,7 +1,8 @@
 import FlotillaWire
 import NIOCore
 
-/// A replicated state machine: a value that changes only by commands, and is the same on every member of its cluster.
+/// A replicated state machine: a value that changes only through commands, and is the same on every member of its
+/// cluster.
 ///
 /// ```swift
 /// struct Adder: StateMachine, WireCodable {
@@ -22,50 +23,54 @@ import NIOCore
 /// }
 /// ```
 ///
-/// **Determinism.** `apply` and `handle(_:at:effects:)` must do the same on every member. They must not use a clock
-/// (use `context.time`), random numbers, or the order of a `Dictionary` or a `Set` where it could show in the state, a
-/// reply or an effect.
+/// **Determinism.** `apply` and `handle(_:at:effects:)` must behave identically on every member. They must not use a
+/// clock (use `context.time`) or random numbers. The iteration order of a `Dictionary` or a `Set` must not affect the
+/// state, a reply or an effect.
 ///
-/// **Snapshots.** A log can be compacted only up to a snapshot. Make a machine with a small state `WireCodable`, as
-/// above. One with a large state implements `snapshot()` and `restore(_:)`.
+/// **Snapshots.** The Raft log can be compacted only up to a snapshot. If the state is small, conform to `WireCodable`,
+/// as above. If the state is large, implement `snapshot()` and `restore(_:)`.
 ///
-/// **Threads.** Snapshots are written and restored on background threads. All other functions run on the node's event
-/// loop, or on a thread that it waits for. Every cluster of the node waits with it, so they must be quick and never block.
+/// **Threads.** Snapshots are written and restored on background threads. All other methods run on the node's event
+/// loop, or on a thread for which the event loop waits. A slow method delays every cluster on the node, so these
+/// methods must be fast and must never block.
 public protocol StateMachine: Sendable {
     /// A request that changes the state.
     associatedtype Command: WireCodable
-    // If `Reply` cannot be inferred, the compiler's error quotes the two lines above the declaration.
-    /// The result of a command, for its sender.
+    // If `Reply` cannot be inferred, the compiler's error quotes the last two lines of the doc comment below, so keep
+    // the advice in those lines.
+    /// The result of a command, which is returned to the client.
     ///
     /// The type must conform to `FlotillaCodable` or `WireCodable`.
     /// Instead of `Result<Void, E>`, use `Result<Nothing, E>` and return `.success(Nothing())`.
     associatedtype Reply: WireCodable
     /// A request that reads the state.
     associatedtype Query: WireCodable
-    /// The result of a query, for its sender.
+    /// The result of a query, which is returned to the client.
     associatedtype Answer: WireCodable
     /// A value that the state machine sends to a client session with `Effects.send`.
     associatedtype Message: WireCodable = Nothing
-    /// A value that each member has beside the state, for example statistics or a cache. It is neither replicated nor
-    /// kept over a restart.
+    /// Local state that each member keeps in addition to the replicated state, such as statistics or a cache. The value
+    /// is not replicated, and does not survive a restart.
     associatedtype Aux: Sendable = Nothing
     /// A command to a member's `Aux` value.
     associatedtype AuxCommand: WireCodable = Nothing
     /// The reply of a member's `Aux` value.
     associatedtype AuxReply: WireCodable = Nothing
 
-    /// The name under which nodes know the machine, unless it is registered under another. The name of the type by default.
+    /// The name under which the state machine is registered, unless the registration specifies another name. The
+    /// default is the name of the type.
     ///
-    /// Every cluster stores it. If you rename the type, set this to the old name.
+    /// Every cluster stores this name. If you rename the type, set this property to the old name.
     static var registryName: String { get }
 
-    /// The versions of the machine that this code can run. 0 only, by default.
+    /// The state machine versions that this code can run. The default is version 0 only.
     ///
-    /// A cluster runs the highest version that all its members can run. Commands are applied as
-    /// `ApplyContext.machineVersion` says. Keep a version for as long as a member's log or newest snapshot goes back to
-    /// that version.
+    /// A cluster runs the highest version that all of its members support. Apply each command with the logic of
+    /// `ApplyContext.machineVersion`. Keep supporting a version for as long as any member's log or newest snapshot
+    /// dates from that version.
     ///
-    /// Write the type explicitly. `static let versions = 0...1` is a range of `Int`, and does not implement this property.
+    /// Write the type explicitly. `static let versions = 0...1` is a range of `Int`, and does not implement this
+    /// property.
     static var versions: ClosedRange<MachineVersion> { get }
 
     /// Whether equal states give equal snapshots. `true` for a `CodableMachine`, and otherwise `false` by default.
@@ -81,21 +86,20 @@ public protocol StateMachine: Sendable {
     /// A `CodableMachine` halts instead if the snapshot also lacks a non-optional field, because that indicates a rename.
     static var droppedFields: Set<String> { get }
 
-    /// Makes the state before the first command. Called on every member when its server starts, and before a snapshot
-    /// is restored.
+    /// Creates the initial state. Called whenever a member starts, and before a snapshot is restored.
     ///
     /// - Throws: An error if the configuration is invalid. The cluster is then not created.
     init(configuration: MachineConfiguration) throws
 
-    /// Reads a command. Called on the leader before it appends the command, and on every member before `apply`. By
-    /// default, reads whatever `Command` can read.
+    /// Decodes a command. Called on the leader before it appends the command, and on every member before `apply`. The
+    /// default implementation calls `Command.init(from:)`.
     ///
-    /// Code that knows a new command must refuse it while the cluster runs a version without it: members with older
-    /// code can't read it, and all must agree.
+    /// New code must reject a new command while the cluster runs a version without that command. Members with older
+    /// code cannot decode the command, and all members must reach the same result.
     ///
-    /// - Parameter version: the version that the cluster runs.
-    /// - Throws: `WireError` if there is no such command. The leader refuses it then. A member halts if it can't read a
-    ///   command that a leader has accepted.
+    /// - Parameter version: The state machine version that the cluster runs.
+    /// - Throws: `WireError` if the command is invalid in that version. The leader then rejects the command. A member
+    ///   halts if it cannot decode a command that a leader has accepted.
     static func readCommand(from reader: inout WireReader, at version: MachineVersion) throws(WireError) -> Command
 
     /// Returns whether an encoded command is valid in every version, so that the leader can skip `readCommand`.
@@ -114,23 +118,26 @@ public protocol StateMachine: Sendable {
     ///   other members are not affected.
     mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) throws -> Reply
 
-    /// Applies a command that needs no reply. Implement this instead of the `apply` that returns one. `Reply` is then
-    /// `NoReply`.
+    /// Applies a command that needs no reply. Implement this method instead of the `apply` that returns a reply.
+    /// `Reply` is then `NoReply`.
     @_disfavoredOverload
     mutating func apply(_ command: Command, at context: ApplyContext, effects: inout Effects) throws
 
-    /// Handles an event that the machine has asked for, such as a timer, or a change of version. Called on every member
-    /// in the order of the log, like `apply`, and as deterministic. Does nothing by default.
+    /// Handles a version change or an event that the state machine has requested, such as a timeout. Like `apply`, this
+    /// method is called on every member in log order, and must be deterministic. Does nothing by default.
     ///
-    /// - Throws: like `apply`.
+    /// - Throws: An error only if the state machine cannot continue. The member then halts.
     mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) throws
 
-    /// Raises counters whose values must never be used twice, such as order numbers, to at least `floor`. Called on every
-    /// member in the order of the log, after a shrink or a restore: the cluster may have given out numbers that this state
-    /// lacks. Does nothing by default.
+    /// Advances counters whose values must never repeat, such as order numbers, to at least `floor`. Does nothing by
+    /// default.
     ///
-    /// - Parameter floor: the time in microseconds since 1970. It is above any counter that grows by less than a million a
-    ///   second.
+    /// Called on every member in log order, after a recovery from quorum loss (`server shrink`) or a restore from a
+    /// backup. Both operations can lose commands, so the cluster may already have issued numbers that this state does
+    /// not reflect.
+    ///
+    /// - Parameter floor: The time in microseconds since 1970, which exceeds any counter that grows by less than a
+    ///   million per second.
     mutating func raiseNumbers(to floor: UInt64, at context: ApplyContext)
 
     /// Notifies the state machine that its member has a new role.
@@ -147,50 +154,52 @@ public protocol StateMachine: Sendable {
     /// change the state, append a command. The default implementation does nothing.
     func tick(at time: LeaderTime, effects: inout Effects)
 
-    /// Called on a member whose state was replaced by a snapshot of another member, on the new state. Not called after
-    /// a restart. Does nothing by default.
+    /// Notifies the new state that it was installed from another member's snapshot. Not called when a member loads its
+    /// own snapshot after a restart. Does nothing by default.
     ///
-    /// Since the member follows a leader, only effects that concern every member are carried out.
+    /// The member is a follower, so it executes only the kinds of effects that every member executes.
     ///
     /// - Parameters:
-    ///   - index: the last index in the snapshot.
-    ///   - old: the state before.
+    ///   - index: The last log index that the snapshot includes.
+    ///   - old: The state that the snapshot has replaced.
     func snapshotInstalled(at index: LogIndex, replacing old: Self, effects: inout Effects)
 
-    /// Makes the `Aux` value of a member. Called together with `init(configuration:)`. A member keeps its value when
-    /// its state is replaced by a snapshot.
+    /// Creates a member's `Aux` value. Called together with `init(configuration:)`. A member keeps its `Aux` value when
+    /// a snapshot replaces its state.
     static func makeAux(configuration: MachineConfiguration) -> Aux
 
-    /// Handles an event for a member's `Aux` value. Called on every member, whatever its role, and not through the log.
-    /// Must not be needed for the state. Does nothing by default.
+    /// Handles an event for a member's `Aux` value. Called on every member in any role, outside the Raft log, so the
+    /// replicated state must not depend on this method. Does nothing by default.
     ///
-    /// - Returns: the reply to `AuxEvent.call`; `nil` if there is none. That is an error for the caller, unless the reply
-    ///   comes by `Effects.reply(fromLog:_:)`.
+    /// - Returns: The reply to an `AuxEvent.call`, or `nil`. If a call has no reply, the client receives an error,
+    ///   unless the method has used `Effects.reply(fromLog:_:)`.
     func handle(
         _ event: AuxEvent<AuxCommand>, aux: inout Aux, at context: AuxContext, effects: inout Effects
     ) -> AuxReply?
 
-    /// Applies a command from its encoded bytes. Implement it for the most frequent commands if reading a `Command`
-    /// would be too slow: this way needs no allocation. Called on every member before `readCommand` and `apply`.
+    /// Applies a command directly from its encoded bytes, which avoids allocations. Called on every member before
+    /// `readCommand` and `apply`. Implement this optimisation for the most frequent commands if decoding a `Command` is
+    /// too slow.
     ///
-    /// It must do exactly what those two do.
+    /// The result must be exactly the same as that of `readCommand` followed by `apply`.
     ///
-    /// - Returns: the reply; `nil`, which is the default, to leave the command to `readCommand` and `apply`. The state
-    ///   must not have changed then.
+    /// - Returns: The reply, or `nil` (the default) to fall back to `readCommand` and `apply`. If the method returns
+    ///   `nil`, it must not have changed the state.
     mutating func applyEncoded(
         _ command: UnsafeRawBufferPointer, at context: ApplyContext, effects: inout Effects
     ) -> Reply?
 
-    /// Answers a query from the current state. Called only by the default `lookUp`, on the member that was asked.
+    /// Returns the result of a query from the current state. Called only by the default `lookUp`, on the member that
+    /// received the query.
     ///
-    /// To throw from it, conform to `MachineWithThrowingQueries`.
+    /// To throw from this method, conform to `MachineWithThrowingQueries`.
     func answer(_ query: Query, at context: QueryContext) -> Answer
 
-    /// Answers a query, or names the commands in the log that the answer needs. Called on the member that was asked. By
-    /// default, returns what `answer` returns.
+    /// Returns the result of a query, or the log indexes of the commands that are needed to compute the result. Called
+    /// on the member that received the query. The default implementation calls `answer`.
     ///
-    /// Implement it for a machine that leaves large values in the log and keeps only their indexes. Its snapshots must
-    /// list these as live indexes, so that compaction keeps the entries.
+    /// Implement this method if the state machine leaves large values in the log and stores only their indexes. Its
+    /// snapshots must list those indexes as live indexes, so that compaction keeps the entries.
     func lookUp(_ query: Query, at context: QueryContext) -> QueryOutcome<Answer>
 
     /// The values that describe the state in overviews and metrics; empty by default.
@@ -208,47 +217,48 @@ public protocol StateMachine: Sendable {
     /// A node with a memory limit reads the estimate after each batch of commands, so the property must take constant time.
     var estimatedMemoryBytes: Int? { get }
 
-    /// Whether a command can make the state larger. `false` by default.
+    /// Returns whether a command can make the state larger. The default is `false`.
     ///
-    /// Called on the leader while a node is short of memory or disk. The leader refuses such commands with `noRoom`, and takes
-    /// all others. The state may lack the latest commands. The function must not trap.
+    /// Called on the leader while a node is low on memory or disk space. The leader rejects such commands with
+    /// `noRoom`, and accepts all other commands. The state may not include the latest commands yet. The method must not
+    /// trap.
     func mayGrow(_ command: Command) -> Bool
 
-    /// Freezes the state for a snapshot. Called on every member, each time that it has applied enough since its last
-    /// snapshot, and when an operator asks for one.
+    /// Captures the current state for a snapshot. Called on every member when it has applied enough entries since its
+    /// last snapshot, and when an operator requests a snapshot.
     ///
-    /// The call must take no longer for a large state than for a small one: copy the value, and encode the copy piece
-    /// by piece as the pieces are requested. Equal states must give equal pieces.
+    /// The call must take constant time: copy the value, and encode the copy one chunk at a time as the chunks are
+    /// requested. Equal states must produce identical chunks.
     ///
-    /// - Returns: `nil`, which is the default, if the machine has no snapshots. Its log then grows for ever: every
-    ///   restart applies all of it again, and every new member receives all of it.
+    /// - Returns: `nil` (the default) if the state machine does not support snapshots. The log then grows without
+    ///   limit, every restart replays the whole log, and every new member receives the whole log.
     func snapshot() -> StateSnapshot?
 
-    /// Restores the next piece of a snapshot. Called once for each piece, in order, on a new machine; on a member that
-    /// restarts, or that receives a snapshot of another one. By default, refuses every piece.
+    /// Restores the next chunk of a snapshot. Called on a newly created state machine, once for each chunk in order,
+    /// when a member restarts or receives a snapshot from another member. The default implementation always throws.
     ///
-    /// Pieces come from a disk or from another node, so check every length before you use it.
+    /// Chunks come from a disk or from another node, so check every length before you use it.
     ///
-    /// - Throws: `WireError` if the piece is malformed or out of order. The machine is then discarded.
+    /// - Throws: `WireError` if the chunk is malformed or out of order. The state machine is then discarded.
     mutating func restore(_ piece: ByteBuffer) throws(WireError)
 
-    /// Called after the last piece of a snapshot. The machine then applies the commands that follow. Does nothing by
-    /// default.
+    /// Completes a restore. Called after the last chunk of a snapshot, before any later commands are applied. Does
+    /// nothing by default.
     ///
-    /// - Throws: `WireError` if pieces are missing. The machine is then discarded.
+    /// - Throws: `WireError` if chunks are missing. The state machine is then discarded.
     mutating func finishRestore() throws(WireError)
 
-    /// Applies a run of committed entries, see `HostedMachine.apply`. Do not implement it.
+    /// Applies a batch of committed entries; see `HostedMachine.apply`. Do not implement this method.
     ///
-    /// It is a requirement so that the compiler specializes the loop for each machine, which makes it four times as
-    /// fast.
+    /// The method is a protocol requirement so that the compiler specialises the loop for each state machine, which
+    /// makes the loop four times as fast.
     mutating func applyRun(
         _ entries: ByteBuffer, version: inout MachineVersion, sessions: inout SessionTable, replies: inout Replies?,
         effects: inout Effects
     ) throws(MachineFailure) -> (index: LogIndex, term: Term)
 
-    /// Answers an encoded query, see `HostedMachine.answer`. Do not implement it; it is a requirement for the same
-    /// reason as `applyRun`.
+    /// Runs an encoded query; see `HostedMachine.answer`. Do not implement this method. Like `applyRun`, it is a
+    /// protocol requirement only so that the compiler specialises it for each state machine.
     func answerQuery(
         _ query: ByteBuffer, at context: QueryContext, into buffer: inout ByteBuffer
     ) throws(WireError) -> PendingRead?

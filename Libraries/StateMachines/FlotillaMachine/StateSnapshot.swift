@@ -1,27 +1,31 @@
 import FlotillaWire
 import NIOCore
 
-/// A frozen state, which is written to disk on another thread while the machine goes on.
+/// A point-in-time copy of a state, which another thread writes to disk while the state machine continues to apply
+/// commands.
 ///
-/// It keeps a copy of the state for as long as it exists.
+/// The snapshot retains its copy of the state for as long as the snapshot exists.
 public struct StateSnapshot: Sendable {
-    /// The recommended length of a piece: worth a write, and quick to produce.
+    /// The recommended size in bytes of a snapshot chunk: large enough for an efficient write, and small enough to
+    /// encode quickly.
     public static let pieceBytes = 256 << 10
 
-    /// Returns the next piece of the encoded state, and `nil` after the last one. May be called on any thread, but
+    /// Returns the next chunk of the encoded state, or `nil` after the last chunk. Can be called on any thread, but
     /// calls must not overlap.
     ///
-    /// - Throws: if the state can't be encoded. The snapshot is then discarded.
+    /// - Throws: An error if the state cannot be encoded. The snapshot is then discarded.
     public let next: @Sendable () throws -> ByteBuffer?
-    /// Finds the entries in the log that the frozen state needs. May be slow: it runs on a background thread.
+    /// Returns the indexes of the log entries that the captured state still references, which compaction must keep. The
+    /// closure may be slow, because it runs on a background thread.
     public let liveIndexes: @Sendable () -> LiveIndexes
 
-    /// A snapshot in several pieces.
+    /// Creates a snapshot that is encoded in several chunks.
     ///
     /// - Parameters:
-    ///   - start: the first value of the position that `next` gets and may change.
-    ///   - next: makes the next piece; returns `nil` after the last one.
-    ///   - liveIndexes: finds the entries in the log that the state needs; none by default.
+    ///   - start: The initial value of the cursor that `next` receives and updates.
+    ///   - next: Returns the next chunk, or `nil` after the last chunk.
+    ///   - liveIndexes: Returns the indexes of the log entries that the state still references. The default is an empty
+    ///     set.
     public init<Position: Sendable>(
         from start: Position, _ next: @escaping @Sendable (inout Position) throws -> ByteBuffer?,
         liveIndexes: @escaping @Sendable () -> LiveIndexes = { LiveIndexes() }
@@ -31,7 +35,7 @@ public struct StateSnapshot: Sendable {
         self.liveIndexes = liveIndexes
     }
 
-    /// A snapshot of a small state, which is encoded as one piece and needs no entries.
+    /// Creates a snapshot of a small state, which is encoded as a single chunk and references no log entries.
     public init(of state: some WireCodable) {
         self.init(from: false) { isDone in
             guard !isDone else { return nil }
@@ -42,9 +46,9 @@ public struct StateSnapshot: Sendable {
         }
     }
 
-    /// The position in the pieces.
+    /// Holds the cursor that tracks which chunk `next` encodes next.
     ///
-    /// Unchecked, because only `next` uses it, whose calls do not overlap.
+    /// The class is `@unchecked Sendable` because only `next` uses it, and calls to `next` do not overlap.
     private final class Cursor<Position: Sendable>: @unchecked Sendable {
         var position: Position
         init(_ start: Position) { position = start }
@@ -52,9 +56,9 @@ public struct StateSnapshot: Sendable {
 }
 
 extension WireCodable {
-    /// Reads a value that fills a whole piece of a snapshot.
+    /// Decodes a value that fills a whole snapshot chunk.
     ///
-    /// - Throws: `WireError` if the piece does not contain exactly one.
+    /// - Throws: `WireError` if the chunk does not contain exactly one value.
     public init(wholePiece piece: ByteBuffer) throws(WireError) {
         var reader = WireReader(piece)
         reader.unknownFields = .reported
@@ -66,9 +70,9 @@ extension WireCodable {
 }
 
 extension StateMachine where Self: WireCodable {
-    /// A snapshot with the machine's encoding as its only piece.
+    /// Returns a snapshot whose only chunk is the state machine's `WireCodable` encoding.
     public func snapshot() -> StateSnapshot? { StateSnapshot(of: self) }
 
-    /// Replaces the state with the one in the piece.
+    /// Replaces the state with the state that is decoded from a single snapshot chunk.
     public mutating func restore(_ piece: ByteBuffer) throws(WireError) { self = try Self(wholePiece: piece) }
 }

@@ -22,7 +22,7 @@ enum ByteOrder {
         return left.count - right.count
     }
 
-    /// The length of the common prefix, at most `limit`.
+    /// Returns the length of the common prefix of two byte strings, up to `limit`.
     static func commonPrefix(
         _ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer, limit: Int
     ) -> Int {

@@ -13,18 +13,18 @@ struct KeyRow: Sendable {
     }
 
     private var slots: [Slot] = []
-    /// All keys share a prefix of at least this length.
+    /// The length in bytes of a prefix that all keys of the row share. The actual common prefix may be longer.
     private var shared = 0
     /// The first 16 bytes of the shared prefix, as two big-endian integers.
     private var prefix: (UInt64, UInt64) = (0, 0)
-    /// Whether `prefix` and the heads represent every key completely. If so, an exact lookup does not need to read the
-    /// allocations of the stored keys.
+    /// Whether every key is short enough for `prefix` and its slot's eight inline bytes to represent it completely. If
+    /// so, an exact lookup does not need to read the allocations of the stored keys.
     private var areKeysShort = false
 
     /// An empty row.
     init() {}
 
-    /// A row of these keys, which must be sorted.
+    /// Creates a row from `keys`, which must be sorted.
     init(_ keys: some Sequence<KeyBytes>) {
         slots = keys.map { Slot(head: 0, key: $0) }
         readHeads()
@@ -33,7 +33,7 @@ struct KeyRow: Sendable {
     /// The number of keys.
     var count: Int { slots.count }
 
-    /// The memory to prefetch before searching a short row.
+    /// The memory range of the slots, for prefetching before a search.
     var memory: MemoryRange { MemoryRange(of: slots) }
 
     /// The key at a position.
@@ -42,10 +42,10 @@ struct KeyRow: Sendable {
     /// The keys from `position` on.
     func suffix(from position: Int) -> some Sequence<KeyBytes> { slots[position...].lazy.map(\.key) }
 
-    /// The position of `key`; `nil` if the row does not have it.
+    /// Returns the position of `key`, or `nil` if the row does not contain the key.
     func exactPosition(of key: UnsafeRawBufferPointer) -> Int? {
         if areKeysShort { return isShort(key) && prefix == prefix(of: key) ? position(ofHeadOf: key) : nil }
-        // The shared prefix needs no check: a key without it equals none of the row's keys.
+        // Do not check the shared prefix, because a key without that prefix cannot equal any key in the row.
         let (position, found) = search(key)
         return found ? position : nil
     }
@@ -60,8 +60,8 @@ struct KeyRow: Sendable {
         return low < slots.count && slots[low].head == head ? low : nil
     }
 
-    /// Returns whether `prefix` and one head can represent `key` completely. A head cannot represent a trailing zero
-    /// byte, which is indistinguishable from padding.
+    /// Returns whether `prefix` and a slot's eight inline bytes can represent `key` completely. The inline bytes cannot
+    /// represent a trailing zero byte, which is indistinguishable from padding.
     private func isShort(_ key: UnsafeRawBufferPointer) -> Bool {
         shared <= 16 && (key.count == shared || key.count > shared && key.count <= shared + 8 && key.last != 0)
     }
@@ -117,14 +117,14 @@ struct KeyRow: Sendable {
         readHeads()
     }
 
-    /// Appends the keys of another row, which must all be higher.
+    /// Appends the keys of another row, which must all sort after the keys of this row.
     mutating func append(contentsOf other: KeyRow) {
         slots.append(contentsOf: other.slots)
         readHeads()
     }
 
-    /// Updates the shared prefix and the bytes after it. The first and the last key are enough to find the prefix,
-    /// since the keys are sorted.
+    /// Recomputes the shared prefix and each slot's eight inline bytes. The keys are sorted, so the first and the last
+    /// key determine the prefix.
     private mutating func readHeads() {
         guard let first = slots.first?.key, let last = slots.last?.key else { return }
         shared = first.withBytes { first in last.withBytes { ByteOrder.commonPrefix(first, $0, limit: first.count) } }
@@ -138,7 +138,8 @@ struct KeyRow: Sendable {
 }
 
 extension KeyRow.Slot {
-    /// Compares the slot's key with `key`, whose head is `head`. The result follows the convention of `memcmp`.
+    /// Compares the slot's key with `key`. `head` holds the eight bytes of `key` after the row's shared prefix. The
+    /// result follows the convention of `memcmp`.
     @inline(__always)
     fileprivate func order(_ head: UInt64, _ key: UnsafeRawBufferPointer) -> Int {
         if self.head != head { return self.head < head ? -1 : 1 }

@@ -59,12 +59,12 @@ extension KeyTree {
             return (row.position(of: start).position..<row.count).allSatisfy { body(pair(at: $0)) }
         }
 
-        /// The pair at a position of a leaf.
+        /// Returns the key and value location at `position` of this leaf.
         func pair(at position: Int) -> KeyPair { KeyPair(key: row[position], place: places[position]) }
 
         // MARK: Putting
 
-        /// The right part of a node that was split.
+        /// The result of splitting a node: the new right sibling, and the separator key to insert into the parent.
         struct Split {
             var separator: KeyBytes
             var right: Node
@@ -98,13 +98,13 @@ extension KeyTree {
             return (nil, node.splitOff(at: position == node.size - 1 ? position : node.size / 2))
         }
 
-        /// Inserts the right part of the child at `position`, which was split.
+        /// Inserts the new right sibling and its separator key after the child at `position` has been split.
         private func adopt(_ split: Split, at position: Int) {
             row.insert(split.separator, at: position)
             children.insert(split.right, at: position + 1)
         }
 
-        /// Moves everything from `position` on into a new node.
+        /// Splits this node by moving the keys or children from `position` on into a new right sibling.
         private func splitOff(at position: Int) -> Split {
             let split: Split
             if isLeaf {
@@ -141,7 +141,8 @@ extension KeyTree {
             node.places.remove(at: position)
         }
 
-        /// Merges the child at `position` with a neighbour, and splits them again if they are too large for one node.
+        /// Rebalances the undersized child at `position` by merging it with a sibling. Splits the result evenly if it
+        /// exceeds the capacity.
         private func refill(at position: Int) {
             guard children.count > 1 else { return }
             let left = max(position - 1, 0)

@@ -1,12 +1,12 @@
 import FlotillaWire
 
 extension KeyTree {
-    /// The pairs whose keys begin with `prefix` and come after `after`, in order.
+    /// Returns one page of the pairs whose keys begin with `prefix` and sort after `after`, in key order.
     ///
     /// The page has at most `limit` pairs, or `Limits.listKeys` if `limit` is higher or not positive. Keys and values
     /// together have at most `Limits.listBytes` bytes, unless the first pair alone has more.
     ///
-    /// - Returns: the pairs, and whether there are more.
+    /// - Returns: The pairs, and whether more matching pairs follow.
     func page(prefix: [UInt8], after: KeyValue.Key?, limit: Int) -> (pairs: [KeyPair], more: Bool) {
         let most = limit > 0 ? min(limit, Limits.listKeys) : Limits.listKeys
         var pairs: [KeyPair] = []

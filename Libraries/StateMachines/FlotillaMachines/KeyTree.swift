@@ -18,7 +18,7 @@ struct KeyTree: Sendable {
     /// The total size of all keys in bytes.
     private(set) var keyByteCount = 0
 
-    /// The pair of a key; `nil` if the tree does not have it.
+    /// Returns the key with the location of its value, or `nil` if the tree does not contain the key.
     func pair(for key: KeyValue.Key) -> KeyPair? {
         key.bytes.withUnsafeBytes { bytes in
             var node = root
@@ -52,7 +52,7 @@ struct KeyTree: Sendable {
 
     /// Removes a key and returns whether the key existed.
     mutating func remove(_ key: KeyValue.Key) -> Bool {
-        // Checked first, so that a missing key causes no copies of shared nodes.
+        // Look up the key first, so that removing a missing key does not copy shared nodes.
         guard let removed = pair(for: key) else { return false }
         key.bytes.withUnsafeBytes { Node.remove($0, in: &root) }
         if !root.isLeaf, root.children.count == 1 { root = root.children[0] }

@@ -24,7 +24,7 @@ extension KeyValue {
         static let end: UInt8 = 2
     }
 
-    /// How far a snapshot has been encoded.
+    /// The cursor of a snapshot that is being encoded. `behind` holds the last key that has been written.
     private enum Progress: Sendable {
         case start
         case behind(KeyBytes)

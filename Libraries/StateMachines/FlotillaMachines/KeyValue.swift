@@ -89,7 +89,7 @@ public struct KeyValue: StateMachine {
     private static let bytesAroundPair = 112
 
     private mutating func store(_ key: Key, _ value: ByteBuffer, at index: LogIndex) {
-        // The length of a buffer fits into 32 bits.
+        // The conversion cannot trap, because the length of a `ByteBuffer` always fits into 32 bits.
         let place = ValuePlace(index: index, length: UInt32(value.readableBytes))
         key.bytes.withUnsafeBytes { pairs.put(place, for: $0) }
     }

@@ -40,8 +40,8 @@ extension SharedTree {
 
         func childPosition(for key: Key) -> Int { separators.firstPosition { key < $0 } }
 
-        /// Calls `body` for the wanted elements in a range of this subtree. Returns `false` if `body` stopped the
-        /// iteration.
+        /// Calls `body` for the elements of this subtree that are in `start..<end` and satisfy `isWanted`. Returns
+        /// `false` if `body` stopped the iteration.
         func visit(
             from start: Key?, to end: Key?, _ isWanted: (SharedTreeSummary) -> Bool, _ body: (Element) -> Bool
         ) -> Bool {
@@ -61,10 +61,10 @@ extension SharedTree {
             }
         }
 
-        /// Prefetches the memory of the wanted elements.
+        /// Prefetches the memory of the elements that satisfy `isWanted`.
         ///
-        /// Retaining an element would stall on the memory that is being prefetched. The compiler retains an element
-        /// around a prefetch in the element's own method, so elements only provide their addresses.
+        /// Elements only provide their addresses, because the compiler would retain an element around a prefetch in the
+        /// element's own method. That retain would stall on the memory that is being prefetched.
         private func prefetch(_ elements: ArraySlice<Element>, _ isWanted: (SharedTreeSummary) -> Bool) {
             for position in elements.indices where isWanted(elements[position].summary) {
                 elements[position].memory.prefetch()
@@ -146,7 +146,8 @@ extension SharedTree {
             return removed
         }
 
-        /// Merges a child with the next one, and splits the result if it is too large.
+        /// Merges the child at `position` with its right sibling, and splits the result evenly if it exceeds the
+        /// capacity.
         private func mergeChildren(at position: Int) {
             let (left, right) = (children[position], children.remove(at: position + 1))
             let separator = separators.remove(at: position)

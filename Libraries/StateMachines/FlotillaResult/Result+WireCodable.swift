@@ -1,8 +1,8 @@
 import FlotillaWire
 import NIOCore
 
-// A type conforms to a protocol once in a process, and programs may have a codec of their own for `Result`. So this one is a
-// product that they don't link.
+// This conformance is in a separate, optional product because a type can conform to a protocol only once per process,
+// and an application may have its own codec for `Result`.
 
 /// Lets a state machine use a `Result` as a reply or query result.
 ///

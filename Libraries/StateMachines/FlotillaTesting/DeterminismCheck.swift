@@ -4,12 +4,13 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Compares what the members of a test cluster make of each entry. A *twin* applies it too: that is a copy of the state which
-/// has been through a snapshot.
+/// Detects non-determinism by comparing the replies and states of a test cluster's members after each entry. Each entry
+/// is also applied to a *twin*, which is a copy of the state that has been restored from a snapshot.
 ///
-/// Unchecked, because a test cluster runs on the thread of its test.
+/// The class is `@unchecked Sendable` because a test cluster runs only on the thread of its test.
 final class DeterminismCheck: @unchecked Sendable {
-    /// What the first member with some code has made of an entry.
+    /// The reply and the state that a member produced for one entry. The first outcome for each state machine type is
+    /// the reference for the other members.
     private struct Outcome {
         var member = ""
         var reply: ByteBuffer?
@@ -18,26 +19,29 @@ final class DeterminismCheck: @unchecked Sendable {
 
     private struct Mistake: Error { var text: String }
 
-    /// The copies of a member's state from before an entry.
+    /// Copies of a member's state from before an entry was applied, including a state machine restored from a snapshot.
     private struct Twin {
         var machine: HostedMachine
         var version: MachineVersion
         var original: Any?
         var stored: StoredState
-        /// Is encoded only after the member has applied the entry, as in a background job.
+        /// A snapshot that is captured before the entry but encoded after it, as a background job would encode it.
         var frozen: StateSnapshot?
     }
 
     private static let causes = "Look for a clock, a random number, a UUID, or the order of a Set or a Dictionary"
-    /// Encoding the state after each entry takes quadratic time. So a long test may encode this much for each entry on average.
+    /// The average number of state bytes that may be encoded per entry. Without this budget, encoding the state after
+    /// every entry would make long tests take quadratic time.
     private static let bytesPerEntry = 128
 
     var isEnabled = true
-    /// All entries so far, with the version and the sessions before each. Members forget those before their snapshots.
+    /// All applied entries, each with the version and the sessions that preceded it. The check keeps its own copy
+    /// because members compact their logs.
     private var log: [(entry: ByteBuffer, version: MachineVersion, sessions: SessionTable?)] = []
     private var outcomes: [ObjectIdentifier: [LogIndex: Outcome]] = [:]
     private var spareBytes = 256 << 10
-    /// Only the first one, since all later ones may follow from it.
+    /// The description of the first problem found. Later problems are ignored, because they may be consequences of the
+    /// first.
     private var mistake: String?
 
     func throwIfMistaken() throws(FlotillaError) {
@@ -46,7 +50,7 @@ final class DeterminismCheck: @unchecked Sendable {
 
     func forgetMistake() { mistake = nil }
 
-    /// The machines of a member's node.
+    /// Returns the registry for a member's node, with a state machine that runs the determinism checks on every entry.
     func registry(of code: MachineCode, for member: Int) -> MachineRegistry {
         var registry = MachineRegistry()
         registry.register(TestCaller.machineName, versions: code.versions) { [self] _ in
@@ -64,9 +68,9 @@ final class DeterminismCheck: @unchecked Sendable {
         return registry
     }
 
-    /// Compares a member's state, however large it is.
+    /// Compares a member's state with the state that was recorded for `index`, regardless of the encoding budget.
     ///
-    /// - Returns: the state; `nil` if it can't be stored.
+    /// - Returns: The member's encoded state, or `nil` if the checks are not running or no snapshot can be taken.
     @discardableResult
     func compareState(of member: Int, _ machine: HostedMachine, _ code: MachineCode, at index: LogIndex) -> StoredState?
     {
@@ -80,21 +84,24 @@ final class DeterminismCheck: @unchecked Sendable {
         return state
     }
 
-    /// Whether any member has applied an entry with this code.
+    /// Returns whether any member has applied an entry with the state machine type `code`.
     func hasRun(_ code: MachineCode) -> Bool { outcomes[code.id] != nil }
 
-    /// Returns the recorded states of this code at its highest version, in log order, up to the state before the last entry.
+    /// Returns the recorded states of `code` at its highest version, in log order, excluding the state after the last
+    /// entry.
     func earlierStates(of code: MachineCode) -> [StoredState] {
         log.indices.filter { log[$0].version == code.versions.upperBound }
             .compactMap { outcomes[code.id]?[LogIndex(UInt64($0))]?.state }
     }
 
-    /// Has new code replay the whole log, as a member without a snapshot does. It must do what the old code did.
+    /// Replays the whole log with the new `code`, as a member without a snapshot would, and throws if the replies or
+    /// states differ from those of `old`.
     ///
-    /// - Parameter isRollback: whether the cluster has run `code` before. States are then compared only at the active
+    /// - Parameter isRollback: Whether the cluster has run `code` before. States are then compared only at the active
     ///   version, because `old` may have dropped a field that only earlier versions use.
     func checkReplay(by code: MachineCode, after old: MachineCode, isRollback: Bool) throws(FlotillaError) {
-        // If members differ already, the replay tells the cause better.
+        // Prefer the replay's error to an earlier difference between members, because the replay identifies the cause
+        // more precisely.
         let earlier = mistake.take()
         look { try replay(by: code, after: old, comparingStatesFrom: isRollback ? old.versions.upperBound : 0) }
         mistake = mistake ?? earlier
@@ -182,7 +189,8 @@ final class DeterminismCheck: @unchecked Sendable {
     {
         var running: HostedMachine? = try code.make()
         for (position, (entry, before, sessions)) in log.enumerated() {
-            // Code may give up old versions and commands, once snapshots have replaced them. It then goes on from a later state.
+            // New code may drop support for old versions and commands that snapshots have replaced. After an entry that
+            // the new code cannot apply, resume the replay from a later recorded state.
             if running == nil, code.versions.contains(before), let sessions {
                 running = outcomes[old.id]?[LogIndex(UInt64(position))]?.state.flatMap {
                     try? code.restore($0, sessions: sessions)
@@ -196,7 +204,8 @@ final class DeterminismCheck: @unchecked Sendable {
             else { continue }
             running = machine
             guard let earlier = outcomes[old.id]?[last.index] else { continue }
-            // Each code reads what the other has written, so fields that only one of them has make no difference.
+            // Convert the old state and the new reply through the other code's decoder, so that the comparison ignores
+            // fields that only one code has.
             let converted = try earlier.state.flatMap { try? code.restore($0) }.flatMap(StoredState.init(of:))
             let own = Outcome(
                 member: "a replay", reply: reply, state: converted == nil ? nil : try StoredState(of: machine))
@@ -237,7 +246,7 @@ final class DeterminismCheck: @unchecked Sendable {
 }
 
 extension HostedMachine {
-    /// Applies one entry, and returns its reply even if no client waits for that.
+    /// Applies one entry and returns its reply, even if `replies` does not store replies.
     fileprivate func applyKeepingReply(
         _ entry: ByteBuffer, _ version: inout MachineVersion, _ replies: inout Replies?, _ effects: inout Effects
     ) throws(MachineFailure) -> (last: (index: LogIndex, term: Term), reply: ByteBuffer) {

@@ -2,14 +2,15 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// One type of state machine, for code that does not know the type.
+/// A type-erased description of one state machine type, which the test cluster uses to create, restore and inspect
+/// instances.
 struct MachineCode: Sendable {
     let id: ObjectIdentifier
     let name: String
     let versions: ClosedRange<MachineVersion>
     let make: @Sendable () throws -> HostedMachine
     let state: @Sendable (HostedMachine) -> Any?
-    /// These return `nil` for bytes that they can't read.
+    /// Decoders for a command and for a reply. Each returns `nil` if the bytes cannot be decoded.
     let command: @Sendable (ByteBuffer, MachineVersion) -> Any?
     let reply: @Sendable (ByteBuffer) -> (any WireCodable)?
 
@@ -36,7 +37,7 @@ struct MachineCode: Sendable {
         return machine
     }
 
-    /// Names the command or the event in an entry.
+    /// Describes the command or the event in a log entry, for an error message.
     func describe(_ entry: ByteBuffer, at version: MachineVersion) -> String {
         guard let header = entry.withUnsafeReadableBytes({ $0.baseAddress.flatMap(EntryHeader.loadTrusted) }) else {
             return "an entry"
@@ -49,11 +50,11 @@ struct MachineCode: Sendable {
     }
 }
 
-/// A state as a snapshot has it.
+/// A state machine's state, encoded as snapshot chunks.
 struct StoredState: Equatable {
     private(set) var pieces: [ByteBuffer] = []
 
-    /// `nil` if the machine has no snapshots.
+    /// Takes a snapshot of `machine`. Returns `nil` if the state machine does not support snapshots.
     init?(of machine: HostedMachine) throws { try self.init(machine.freeze()) }
 
     init?(_ frozen: StateSnapshot?) throws {
@@ -63,7 +64,7 @@ struct StoredState: Equatable {
 
     var byteCount: Int { pieces.reduce(0) { $0 + $1.readableBytes } }
 
-    /// It does not matter where the pieces end.
+    /// Compares the concatenated bytes of two snapshots, ignoring chunk boundaries.
     static func == (left: StoredState, right: StoredState) -> Bool {
         left.pieces == right.pieces
             || left.pieces.map(\.readableBytesView).joined().elementsEqual(

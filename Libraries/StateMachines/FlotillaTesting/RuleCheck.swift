@@ -2,7 +2,8 @@ import FlotillaKernel
 import FlotillaMachine
 import FlotillaWire
 
-/// Turns the mistakes of a state machine that a real node only logs into errors of a test cluster.
+/// Makes a test cluster throw for state machine bugs that a real node only logs, such as invalid effects and failed
+/// snapshots.
 final class RuleCheck {
     /// The first error that has not been thrown yet.
     private var pending: FlotillaError?
@@ -13,9 +14,9 @@ final class RuleCheck {
         if !messages.isEmpty { record(.invalidArgument, messages.joined(separator: ". ")) }
     }
 
-    /// Records an error if the event reports a mistake of the state machine.
+    /// Records an error if `event` reports a dropped effect or a failed snapshot.
     ///
-    /// - Returns: Whether the event reports such a mistake.
+    /// - Returns: Whether the event reports such a state machine bug.
     func check(_ event: KernelEvent, of member: Int) -> Bool {
         switch event {
         case .effectDropped(_, let reason) where reason != Kernel.noLeaderForEffect:

@@ -23,7 +23,7 @@ struct SnapshotExchange {
         do { lost = try new.restore(state).lostFields } catch {
             throw FlotillaError(.halted, "\(new.name) would halt at a snapshot of the old code: \(error)")
         }
-        // If the state cannot be converted back, the fields are lost, which the error below reports.
+        // In a rollback, accept the unknown fields if converting the state back reproduces the original state.
         if lost.isEmpty || isRollback && (try? old.rewrite(new.rewrite(state))) == state { return }
         throw FlotillaError(
             .malformed,
@@ -31,7 +31,7 @@ struct SnapshotExchange {
                 + "CodingKeys, or list a removed field in `droppedFields`")
     }
 
-    /// Checks that the old code gets its state back from a snapshot of the new code.
+    /// Checks that the old code recovers the same state from a snapshot that the new code has written.
     func checkRollback(of state: StoredState) throws(FlotillaError) {
         // The new code writes no snapshot of a state that it cannot load. `checkUpgrade` covers that direction.
         guard let upgraded = try? new.rewrite(state) else { return }
@@ -54,7 +54,7 @@ struct SnapshotExchange {
 
     /// Checks that a member loses no data if it loads a new snapshot with the old code, and is upgraded afterwards.
     func checkRoundTrip(of state: StoredState) throws(FlotillaError) {
-        // A member that cannot load a snapshot halts, and loses no data.
+        // Skip the check if a snapshot cannot be loaded, because the member would then halt instead of losing data.
         guard let upgraded = try? new.rewrite(state),
             let found = try? new.difference(between: upgraded, and: new.rewrite(old.rewrite(upgraded)))
         else { return }

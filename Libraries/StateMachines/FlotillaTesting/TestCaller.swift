@@ -5,9 +5,10 @@ import FlotillaSimulation
 import FlotillaWire
 import NIOCore
 
-/// The client of a test cluster. It sends one request at a time, and runs the simulation until it is answered.
+/// The client of a test cluster. The client sends one request at a time, and runs the simulation until the response
+/// arrives.
 final class TestCaller: ClientConnectionOwner {
-    /// An answer, and the member that gave it.
+    /// An encoded reply or query result, with its log index and the member that sent it.
     struct Answer {
         var bytes: ByteBuffer
         var index: LogIndex
@@ -15,9 +16,9 @@ final class TestCaller: ClientConnectionOwner {
     }
 
     static let machineName = "machine"
-    // The name is valid.
+    // `try!` cannot fail, because the literal is a valid cluster name.
     static let clusterName = try! ClusterName("test")
-    /// How much virtual time a call may take, in nanoseconds.
+    /// The timeout of a call, in nanoseconds of virtual time.
     private static let patience: UInt64 = 20_000_000_000
 
     private unowned let world: World
@@ -67,14 +68,15 @@ final class TestCaller: ClientConnectionOwner {
 
     // MARK: Time
 
-    /// The error for something that did not happen in time.
+    /// Returns the error for a failed wait. `what` completes the sentence "the cluster does not …". If the simulation
+    /// has found an invariant violation, returns that violation instead.
     func failure(_ what: String) -> FlotillaError {
         if let violation = world.violation { return FlotillaError(.internalError, violation.description) }
         return FlotillaError(.noLeader, "the cluster does not \(what): \(world.stateOfClusters)")
     }
 
     func advance(_ nanoseconds: UInt64) throws(FlotillaError) {
-        // Keeps the sessions alive meanwhile, unless their leader can't be reached. Only the test ends them.
+        // Send keep-alives while time passes, so that a session expires only if its leader is unreachable.
         let end = world.scheduler.now + nanoseconds
         while world.scheduler.now < end, world.violation == nil {
             keepSessions()
@@ -84,7 +86,7 @@ final class TestCaller: ClientConnectionOwner {
         try rules.throwIfBroken()
     }
 
-    /// Lets virtual time pass, even if nothing happens.
+    /// Advances virtual time by `nanoseconds`, even if no events are scheduled.
     private func pass(_ nanoseconds: UInt64) {
         let end = world.scheduler.now + nanoseconds
         _ = world.advance(for: nanoseconds) { false }
@@ -92,7 +94,7 @@ final class TestCaller: ClientConnectionOwner {
     }
 
     func wait(_ what: String, until holds: () -> Bool) throws(FlotillaError) {
-        // In steps, so that the sessions stay alive.
+        // Wait in ten steps, and send keep-alives between the steps so that the sessions do not expire.
         for _ in 0..<10 where world.violation == nil {
             let isDone = world.advance(for: Self.patience / 10, until: holds)
             try rules.throwIfBroken()
@@ -113,7 +115,8 @@ final class TestCaller: ClientConnectionOwner {
         return found ?? 0
     }
 
-    /// The leader that reaches a majority. One that was cut off and still leads could not commit anything.
+    /// Waits for a leader that can reach a majority, and returns its member number. A partitioned leader that has not
+    /// stepped down yet could not commit anything.
     private func leaderOfMajority() throws(FlotillaError) -> Int {
         var found: Int?
         try wait("have a leader that reaches a majority") {
@@ -132,7 +135,7 @@ final class TestCaller: ClientConnectionOwner {
         return reached.count > world.computers.count / 2
     }
 
-    /// The member that leads and is ready for commands.
+    /// Returns the leader if it is ready to accept commands and is not transferring leadership.
     private func server() -> (member: Int, uid: ServerUID)? {
         guard let leader = world.leader(of: 0), leader.server.core.readyToServe,
             leader.server.core.transferTarget == nil
@@ -153,7 +156,8 @@ final class TestCaller: ClientConnectionOwner {
         while case .error(let error) = try ask({ .transferLeadership($0, to: name, timeoutMilliseconds: 5_000) }),
             error.code != .alreadyLeader
         {
-            // A member that was cut off until now has to catch up first.
+            // Retry while the target member catches up, for example after a partition, or while another transfer is in
+            // progress.
             guard error.code == .notUpToDate || error.code == .transferring, world.scheduler.now < end else {
                 throw error
             }
@@ -162,9 +166,10 @@ final class TestCaller: ClientConnectionOwner {
         try wait("follow member \(member)") { server()?.member == member }
     }
 
-    // MARK: Asking
+    // MARK: Requests
 
-    /// Sends a command or query until it is answered.
+    /// Sends a command or a query, and returns the response. Retries until the timeout while the request has certainly
+    /// not been applied.
     private func call(
         to member: Int? = nil, _ type: FrameType, needsMajority: Bool = true,
         _ write: (ServerUID, UInt64, inout ByteBuffer) -> Void
@@ -187,7 +192,8 @@ final class TestCaller: ClientConnectionOwner {
                 return Answer(bytes: result.reply, index: result.index, member: asked)
             }
             last = refusals.removeValue(forKey: number) ?? FlotillaError(.timeout, "member \(asked) does not respond")
-            // Lets time pass even if nothing happens, so that the loop ends.
+            // Advance virtual time on every attempt, so that the loop reaches its timeout even if no events are
+            // scheduled.
             pass(20_000_000)
             if world.violation != nil { throw failure("go on") }
             if !last.isCertainlyNotApplied { throw last }
@@ -195,7 +201,7 @@ final class TestCaller: ClientConnectionOwner {
         throw last
     }
 
-    /// Rejects a command or query that a real client would not send.
+    /// Throws `tooLarge` if a command or query exceeds the size limit, as a real client would.
     private func checkSize(of request: ByteBuffer) throws(FlotillaError) {
         guard request.readableBytes > Limits.commandBytesMax else { return }
         throw FlotillaError(.tooLarge, "a command or a query has more than \(Limits.commandBytesMax) bytes")
@@ -226,7 +232,8 @@ final class TestCaller: ClientConnectionOwner {
         if case .error(let error) = response { throw error }
     }
 
-    /// Sends another kind of request to a member, or to the leader.
+    /// Sends a request other than a command or a query to `member`, or to the leader if `member` is `nil`, and waits
+    /// for the response.
     private func ask(
         member: Int? = nil, _ request: (ServerUID) -> ClientRequest
     ) throws(FlotillaError) -> ClientResponse {
@@ -262,12 +269,13 @@ final class TestCaller: ClientConnectionOwner {
         try wait("end session \(session)") {
             world.leader(of: 0).map { !$0.server.machine.sessions.contains(session.rawValue) } ?? false
         }
-        // Leaves time for what the state machine does after the end of a session.
+        // Run for another second, so that the state machine can react to the closed session.
         pass(1_000_000_000)
         try rules.throwIfBroken()
     }
 
-    /// Tells the leader that the sessions are alive. It also learns the connection to which their messages must go.
+    /// Sends a keep-alive for all open sessions to the leader. The request also tells the leader which connection
+    /// receives the sessions' messages.
     private func keepSessions() {
         guard !sessions.isEmpty, let leader = server() else { return }
         correlation += 1
@@ -278,7 +286,7 @@ final class TestCaller: ClientConnectionOwner {
     }
 
     func drainEvents(of session: SessionID) throws(FlotillaError) -> [SessionEvents.Event] {
-        // Messages may still be in flight.
+        // Run the simulation briefly, so that messages that are still in flight arrive.
         pass(100_000_000)
         try rules.throwIfBroken()
         return events.removeValue(forKey: session) ?? []

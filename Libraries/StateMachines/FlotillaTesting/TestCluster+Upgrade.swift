@@ -83,14 +83,15 @@ extension TestCluster {
         let isRollback = stage.determinism.hasRun(code)
         let old = stage.compareStates()
         try stage.determinism.throwIfMistaken()
-        // The test may go back to the old code.
+        // Clear any recorded difference on return, because the test may catch the error and continue with the old code.
         defer { stage.determinism.forgetMistake() }
         for member in members { try upgrade(member: member, to: machine) }
         try stage.caller.wait("run version \(Next.versions.upperBound)") {
             stage.world.servers(of: 0).allSatisfy { $0.server.machineVersion == Next.versions.upperBound }
         }
         if let old {
-            // Real members can take a snapshot at any time, even if the test has taken none.
+            // Always check that snapshots are compatible, even if the test has taken none, because real members can
+            // take a snapshot at any time.
             let exchange = SnapshotExchange(old: old.code, new: code)
             try exchange.checkUpgrade(of: old.state, isRollback: isRollback)
             try stage.determinism.checkReplay(by: code, after: old.code, isRollback: isRollback)
@@ -112,7 +113,7 @@ extension TestCluster {
         }
     }
 
-    /// Waits until a member has applied the leader's log as it is now.
+    /// Waits until `member` has applied all entries that the leader has committed so far. Throws if the member halts.
     private func catchUp(_ member: Int) throws(FlotillaError) {
         var target: LogIndex?
         var failure: MachineFailure?

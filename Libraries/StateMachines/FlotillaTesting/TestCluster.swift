@@ -34,7 +34,7 @@ public final class TestCluster<Machine: StateMachine> {
         public var leader: Int
     }
 
-    /// A cluster shares it with the one that `upgrade` returns.
+    /// The simulated nodes and client, which this cluster shares with the `TestCluster` that `upgrade` returns.
     let stage: TestStage
     private var world: World { stage.world }
     private var caller: TestCaller { stage.caller }
@@ -63,7 +63,7 @@ public final class TestCluster<Machine: StateMachine> {
         }
         var registry = MachineRegistry()
         registry.register(machine, as: TestCaller.machineName)
-        // Finds an invalid configuration before the simulation starts.
+        // Create the state machine once, to report an invalid configuration before the simulation starts.
         let configuration = MachineConfiguration(cluster: TestCaller.clusterName, settings: settings)
         _ = try registry.makeMachine(named: TestCaller.machineName, configuration: configuration)
         var options = WorldOptions()
@@ -108,7 +108,8 @@ public final class TestCluster<Machine: StateMachine> {
             reply: try read(answer.bytes), index: answer.index, leader: answer.member)
     }
 
-    /// Commands are processed one at a time, so the lowest open serial is that of the command itself.
+    /// Assigns the session's next serial number to a command. Commands are sent one at a time, so that number is also
+    /// the session's lowest unacknowledged serial number.
     private func place(in session: SessionID) -> CommandPrefix.Session {
         let serial = (stage.serials[session] ?? 0) + 1
         stage.serials[session] = serial
@@ -137,10 +138,10 @@ public final class TestCluster<Machine: StateMachine> {
 
     // MARK: Sessions, messages, handlers
 
-    /// Opens a client session. It stays open until `endSession`.
+    /// Opens a client session, which stays open until you call `endSession`.
     public func openSession() throws(FlotillaError) -> SessionID { try caller.openSession() }
 
-    /// Ends a session, as a client does when it is shut down.
+    /// Closes a session, as a client does when it shuts down.
     public func endSession(_ session: SessionID) throws(FlotillaError) { try caller.endSession(session) }
 
     /// Returns the messages that the state machine has sent to a session since the last call.
@@ -152,12 +153,12 @@ public final class TestCluster<Machine: StateMachine> {
         return messages
     }
 
-    /// Returns the calls of handlers that the state machine has asked for since the last call.
+    /// Returns the handler calls that the state machine has requested since the last call of this method.
     public func takeHandlerCalls() -> [HandlerCall] { world.drainHandlerCalls() }
 
     // MARK: Time
 
-    /// Lets virtual time pass: timers fire, and leaders that are cut off step down.
+    /// Advances virtual time by `duration`, so that timers fire and partitioned leaders step down.
     public func advance(by duration: Duration) throws(FlotillaError) {
         let (seconds, attoseconds) = duration.components
         let nanoseconds = UInt64(max(0, seconds)) * 1_000_000_000 + UInt64(max(0, attoseconds) / 1_000_000_000)
@@ -170,15 +171,15 @@ public final class TestCluster<Machine: StateMachine> {
     /// The numbers of all members.
     public var members: ClosedRange<Int> { 1...world.computers.count }
 
-    /// The number of the leader. Waits until there is one.
+    /// The member number of the leader. Waits for an election if there is no leader.
     ///
-    /// - Throws: `FlotillaError` with `noLeader` if none is elected within 20 seconds of virtual time.
+    /// - Throws: `FlotillaError` with `noLeader` if no leader is elected within 20 seconds of virtual time.
     public var leader: Int { get throws(FlotillaError) { try caller.leader() } }
 
-    /// Transfers leadership to a member, and returns once it leads.
+    /// Transfers leadership to a member, and returns once that member is the leader.
     public func transferLeadership(to member: Int) throws(FlotillaError) { try caller.transferLeadership(to: member) }
 
-    /// Stops a member at once, as SIGKILL does. Its disk stays as it is.
+    /// Stops a member immediately, as SIGKILL would. The member's data stays on its simulated disk.
     public func stop(_ member: Int) { world.computers[member - 1].kill("the test stops it") }
 
     /// Starts a stopped member again, with the data on its disk.

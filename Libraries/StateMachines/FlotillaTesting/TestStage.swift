@@ -3,16 +3,17 @@ import FlotillaMachine
 import FlotillaSimulation
 import FlotillaWire
 
-/// The simulated nodes of a test cluster and their client, whatever the type of the state machine.
+/// The parts of a `TestCluster` that do not depend on the state machine type: the simulated nodes, the client and the
+/// checks.
 final class TestStage {
     let world: World
     let caller: TestCaller
-    /// The last serial of each session.
+    /// The serial number of the last command of each session.
     var serials: [SessionID: UInt64] = [:]
     let determinism = DeterminismCheck()
     let rules = RuleCheck()
     let configuration: MachineConfiguration
-    /// All code that members have had.
+    /// All state machine types that have been installed on any member.
     private var codes: [ObjectIdentifier: MachineCode] = [:]
 
     init(_ world: World, _ configuration: MachineConfiguration) {
@@ -31,9 +32,9 @@ final class TestStage {
         world.machinesOfNodes[member - 1] = determinism.registry(of: code, for: member)
     }
 
-    /// Compares the states of the members that run.
+    /// Compares the states of all running members with the recorded states.
     ///
-    /// - Returns: the latest one, and the code that has it.
+    /// - Returns: The state of the member that has applied the most entries, and that member's state machine type.
     @discardableResult
     func compareStates() -> (state: StoredState, code: MachineCode)? {
         var latest: (state: StoredState, code: MachineCode)?

@@ -1,6 +1,6 @@
 /// The first place at which two values of one type differ.
 struct ValueDifference: CustomStringConvertible {
-    /// Objects may refer to each other in a circle.
+    /// The maximum recursion depth, which stops the comparison if objects form a reference cycle.
     private static let depthMax = 64
 
     private var path: String
@@ -11,9 +11,10 @@ struct ValueDifference: CustomStringConvertible {
         (path.isEmpty ? "" : "`\(path.trimmingPrefix("."))` is ") + "\(left) against \(right)"
     }
 
-    /// `nil` if reflection shows no difference.
+    /// Returns the first difference between two values, or `nil` if reflection finds no difference.
     ///
-    /// - Parameter ignoresAbsent: whether to skip parts that only one value has, and optionals that are `nil` in `right`.
+    /// - Parameter ignoresAbsent: Whether to skip parts that only one value has, and optionals that are `nil` in
+    ///   `right`.
     static func first(
         between left: Any?, and right: Any?, ignoresAbsent: Bool = false, depth: Int = 0
     ) -> ValueDifference? {
@@ -38,7 +39,7 @@ struct ValueDifference: CustomStringConvertible {
         return nil
     }
 
-    /// The parts of a value, by what each adds to a path.
+    /// Returns the children of a value, keyed by their path component, such as `.name` or `[0]`.
     private static func parts(of value: Any) -> [String: Any] {
         let mirror = Mirror(reflecting: value)
         let named: [(String, Any)] = mirror.children.enumerated().map { place, child in
@@ -55,7 +56,7 @@ struct ValueDifference: CustomStringConvertible {
     }
 }
 
-/// A value for an error message.
+/// Describes a value for an error message, truncated to 120 characters.
 func shortText(of value: Any?) -> String {
     guard let value else { return "absent" }
     let text = value is String ? String(reflecting: value) : String(describing: value)

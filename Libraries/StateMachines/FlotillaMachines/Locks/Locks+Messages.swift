@@ -2,7 +2,8 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// The types that are sent over the network and stored in the Raft log. Lock names are limited to 255 bytes.
+/// The settings, commands, replies and queries of a lock cluster, with their encodings. Lock names are limited to 255
+/// bytes.
 extension Locks {
     /// The settings that are chosen when a lock cluster is created.
     public struct Settings: WireCodable, Equatable {
@@ -35,9 +36,9 @@ extension Locks {
     ///
     /// Commands must be sent in a client session. Encoding truncates a lock name to 255 bytes.
     public enum Command: WireCodable, Equatable {
-        /// Requests a lock, like `claim` with ticket 0 and an empty name. Available in every version.
+        /// Requests a lock. Equivalent to `claim` with ticket 0 and an empty name, but available in every version.
         case acquire(String)
-        /// Releases a lock, like `withdraw` with ticket 0. Available in every version.
+        /// Releases a lock. Equivalent to `withdraw` with ticket 0, but available in every version.
         case release(String)
 
         // The following commands require version 1.
@@ -92,7 +93,7 @@ extension Locks {
 
     /// The result of a command.
     public enum Reply: WireCodable, Equatable {
-        /// The claim holds the lock. The associated value is the fencing token.
+        /// The request holds the lock. The associated value is the fencing token.
         case granted(LogIndex)
         /// The claim is queued after `ahead` other claims, including the holder's claim.
         ///
@@ -215,7 +216,8 @@ extension Locks {
         public var lock: String
         /// The fencing token of the grant.
         public var token: LogIndex
-        /// The ticket of the claim that holds the lock.
+        /// The number that the session chose for the granted request, to distinguish it from the session's other
+        /// requests.
         public var ticket: UInt64
         /// The log index at which the lock was granted. The reply to a command with a higher index supersedes this
         /// message.

@@ -17,7 +17,7 @@ import NIOCore
 /// a session can make several claims with different tickets, each claim has a name, and tokens are at least
 /// ``Settings/tokenFloor``.
 public struct Locks: StateMachine {
-    /// The maximum number of claims in a cluster. The limit keeps snapshots small.
+    /// The maximum number of held and waiting lock requests in a cluster. The limit keeps snapshots small.
     package static let claimsMax = 10_000
     /// The maximum length of a claim's name in bytes.
     package static let holderBytes = 128
@@ -42,8 +42,8 @@ public struct Locks: StateMachine {
     /// The number of claims that each session has on each lock. Derived from `locks`.
     private var claimed: [SessionID: [String: Int]] = [:]
     private(set) var claimCount = 0
-    /// The last token that exceeded the log index of its grant, or the floor from `raiseNumbers` if that is higher. New
-    /// tokens must exceed this value. Initially zero.
+    /// A lower bound that every new fencing token must exceed. Holds the last token that was higher than the log index
+    /// of its grant, or the floor from `raiseNumbers` if that is higher. Initially zero.
     var raisedToken = LogIndex.zero
     /// The lowest token to issue. Comes from the cluster's settings, so snapshots do not include it.
     var tokenFloor = LogIndex.zero

@@ -1,8 +1,9 @@
 import DequeModule
 
-/// Deques whose elements ascend.
+/// Binary search and sorted insertion. The deque must be sorted in ascending order.
 extension Deque where Element: Comparable {
-    /// The position of the first element that is not below `element`.
+    /// Returns the position of the first element that is greater than or equal to `element`, or `count` if there is
+    /// none.
     func firstPlace(notBelow element: Element) -> Int {
         guard let last, last >= element else { return count }
         var (low, high) = (0, count)
@@ -13,7 +14,7 @@ extension Deque where Element: Comparable {
         return low
     }
 
-    /// The position of an element; `nil` if it is not there.
+    /// Returns the position of `element`, or `nil` if the deque does not contain the element.
     func place(of element: Element) -> Int? {
         let place = firstPlace(notBelow: element)
         return place < count && self[place] == element ? place : nil
@@ -22,9 +23,10 @@ extension Deque where Element: Comparable {
     /// Inserts an element at its sorted position.
     mutating func insert(inOrder element: Element) { insert(element, at: firstPlace(notBelow: element)) }
 
-    /// Inserts ascending elements at their sorted positions.
+    /// Inserts `elements`, which must be sorted in ascending order, at their sorted positions.
     mutating func merge(_ elements: [Element]) {
-        // An insertion moves all elements on the shorter side, so many together take one pass over the end.
+        // Each single insertion shifts many elements, so merge a large batch in one pass over the tail of the deque
+        // instead.
         guard elements.count > 16 else {
             for element in elements { insert(inOrder: element) }
             return
@@ -42,9 +44,9 @@ extension Deque where Element: Comparable {
         append(contentsOf: rest[next...])
     }
 
-    /// Removes an element.
+    /// Removes `element` from the sorted deque.
     ///
-    /// - Returns: whether it was there.
+    /// - Returns: Whether the deque contained the element.
     @discardableResult
     mutating func remove(_ element: Element) -> Bool {
         guard let place = place(of: element) else { return false }

@@ -1,9 +1,9 @@
 import DequeModule
 import NIOCore
 
-/// The memory of a queue.
+/// Memory accounting for a queue.
 extension Queue {
-    /// An estimate of the memory that the queue uses, in bytes. Each key counts with the maximum key length.
+    /// The estimated memory use of the queue in bytes, assuming that every deduplication key has the maximum length.
     public var estimatedMemoryBytes: Int? {
         bytes + entries.count * 128 + delayed.count * 80 + (recentKeys.count + consumers.count) * 512
     }
@@ -16,7 +16,7 @@ extension Queue {
         }
     }
 
-    /// Copies the lists of numbers, which would keep the capacity that they once needed.
+    /// Rebuilds the collections of message IDs to free their unused capacity, which removing elements does not release.
     mutating func shrinkLists() {
         mostEntries = entries.count
         ready = Deque(Array(ready))

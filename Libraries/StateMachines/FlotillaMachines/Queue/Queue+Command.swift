@@ -12,37 +12,37 @@ extension Queue {
         /// A message of more than 16,777,196 bytes exceeds the size limit of session messages and cannot be delivered.
         /// Nodes accept up to 7 bytes more if `command-max-bytes` has its highest value.
         case enqueue(ByteBuffer, key: ByteBuffer? = nil)
-        /// Makes the sender's session a consumer, or changes its limit. `prefetch` is the most messages that it may
-        /// hold at a time.
+        /// Makes the client's session a consumer, or changes the limit of an existing consumer. `prefetch` is the
+        /// maximum number of unacknowledged messages that the consumer may hold.
         ///
-        /// The reply to this and all following commands is `done` or `noSession`.
+        /// The reply is `done` or `noSession`, as for all commands other than `enqueue` and `enqueueLater`.
         case subscribe(prefetch: UInt32)
         /// Removes the session from the consumers, and requeues its messages.
         case unsubscribe
-        /// Acknowledges messages, which removes them permanently. They must be held by the session or by no consumer.
+        /// Acknowledges messages, which removes them permanently. Messages that another consumer holds are ignored.
         case settle([UInt64])
         /// Returns messages that the session holds to the queue, for immediate redelivery.
         case giveBack([UInt64])
-        /// Makes messages dead letters. They must be held by the session or by no consumer.
+        /// Turns messages into dead letters. Messages that another consumer holds are ignored.
         case reject([UInt64])
-        /// Sends the session all messages that it holds again.
+        /// Resends all messages that the session holds, for example after a reconnection.
         case resume
-        /// Requeues dead letters and resets their delivery limit.
+        /// Requeues dead letters. Their earlier deliveries no longer count towards the delivery limit.
         case revive([UInt64])
         /// Removes dead letters permanently.
         case drop([UInt64])
 
-        // From version 1 on
+        // The following commands were added in version 1 of the state machine.
 
         /// Adds a message like `enqueue`, and delays its delivery. Requires version 1.
         case enqueueLater(ByteBuffer, key: ByteBuffer? = nil, milliseconds: UInt64)
         /// Subscribes a consumer that processes `working` messages at a time, in the order of their delivery.
         ///
-        /// When the consumer leaves, only the deliveries of those messages count towards the delivery limit. Version 0
-        /// treats this command as `subscribe`, for which all deliveries count.
+        /// When the consumer leaves, only the messages that it was processing count towards the delivery limit, and
+        /// prefetched messages do not. Version 0 treats this command as `subscribe`, for which all deliveries count.
         case consume(prefetch: UInt32, working: UInt32)
-        /// Unsubscribes a consumer that is processing `working` messages. Only their deliveries count towards the
-        /// delivery limit.
+        /// Unsubscribes a consumer that is processing `working` messages. Only those messages count towards the
+        /// delivery limit, and prefetched messages do not.
         ///
         /// Version 0 treats this command as `unsubscribe`.
         case leave(working: UInt32)
@@ -54,7 +54,7 @@ extension Queue {
     public enum Reply: WireCodable, Equatable {
         /// The ID of the message. `isNew` is `false` if a message with the same key was enqueued earlier.
         case enqueued(id: UInt64, isNew: Bool)
-        /// The command was applied to this many of the named messages.
+        /// The command succeeded. `count` is the number of messages or consumers that the command affected.
         case done(count: Int)
         /// The queue is full.
         case full
@@ -71,7 +71,7 @@ extension Queue {
         /// The message body.
         public var body: ByteBuffer
 
-        /// A delivery with these parts.
+        /// Creates a delivery from a message's ID, delivery count and body.
         public init(id: UInt64, count: UInt32, body: ByteBuffer) {
             self.id = id
             self.count = count
@@ -99,16 +99,16 @@ extension Queue {
         /// deliveries are stale if the consumer left the queue after this index.
         public var since = LogIndex.zero
 
-        /// A message with these deliveries.
+        /// Creates a batch of deliveries.
         public init(list: [Delivery]) { self.list = list }
 
-        /// Compares the deliveries.
+        /// Compares only `list`, and ignores `since`.
         public static func == (left: Self, right: Self) -> Bool { left.list == right.list }
 
         public func encode(into buffer: inout ByteBuffer) {
             let start = buffer.writerIndex
             buffer.writeList(list) { $1.encode(into: &$0) }
-            // The longest message leaves no room for it.
+            // Omit `since` if it is unknown, or if a maximum-size message leaves no space for it within the size limit.
             guard since > .zero, buffer.writerIndex - start + 8 <= Limits.commandBytesMax else { return }
             buffer.writeLittle(since.rawValue)
         }
@@ -123,11 +123,12 @@ extension Queue {
 }
 
 extension Queue.Command {
-    /// A byte for the kind of command, in the order above from 1 on, and its arguments: the message as a block, and the
-    /// key as another, empty for none; the prefetch in 4 bytes; message numbers as a list.
+    /// Writes a tag byte, followed by the arguments. The tags 1 to 9 are `enqueue` to `drop`, in declaration order.
     ///
-    /// `enqueueLater` is 10, with the milliseconds in 8 bytes at the end, and `changeLimits` 11. `consume` and `leave` are 2
-    /// and 3 with 4 more bytes, which version 0 ignores. 12 is a delayed give-back, which has no case here.
+    /// The message body and the deduplication key are length-prefixed, and an absent key is empty. `prefetch` has 4
+    /// bytes, and message IDs form a list. `enqueueLater` has tag 10 and ends with the delay (8 bytes). `changeLimits`
+    /// has tag 11. `consume` and `leave` use the tags 2 and 3 with 4 additional bytes, which version 0 ignores. Tag 12
+    /// belongs to `Queue.Retry`.
     public func encode(into buffer: inout ByteBuffer) {
         func write(_ tag: UInt8, _ ids: [UInt64]) {
             buffer.writeLittle(tag)
@@ -170,7 +171,8 @@ extension Queue.Command {
         try self.init(from: &reader, at: Queue.versions.upperBound)
     }
 
-    /// Reads a command as a version of the machine does.
+    /// Decodes a command as the given state machine version does, and rejects commands that the version does not
+    /// support.
     init(from reader: inout WireReader, at version: MachineVersion) throws(WireError) {
         let tag: UInt8 = try reader.integer()
         switch tag {
@@ -232,14 +234,14 @@ extension Queue.Reply {
 }
 
 extension WireReader {
-    /// Reads a message and its key.
+    /// Reads a message body and its optional deduplication key.
     fileprivate mutating func message() throws(WireError) -> (body: ByteBuffer, key: ByteBuffer?) {
         let body = try block(limit: Limits.commandBytesMax)
         let key = try block(limit: Queue.Settings.keyBytes)
         return (body, key.readableBytes == 0 ? nil : key)
     }
 
-    /// Reads the numbers of messages.
+    /// Reads a list of message IDs.
     mutating func messageIDs() throws(WireError) -> [UInt64] {
         try list(limit: Int(Queue.Settings.prefetchMax)) { (reader) throws(WireError) -> UInt64 in
             try reader.integer()

@@ -2,7 +2,7 @@ import DequeModule
 import FlotillaMachine
 import FlotillaWire
 
-/// Who consumes a queue's messages.
+/// Subscribing and unsubscribing the consumers of a queue.
 extension Queue {
     mutating func subscribe(
         _ session: SessionID?, prefetch: UInt32, working: UInt32?, _ effects: inout Effects
@@ -28,11 +28,12 @@ extension Queue {
 
     func position(of session: SessionID) -> Int? { consumers.firstIndex { $0.session == session } }
 
-    /// Ends a session's role as a consumer and requeues its messages. Deliveries of messages that it has not worked on
-    /// don't count.
+    /// Unsubscribes a session and requeues its messages. Messages that the consumer had only prefetched do not count
+    /// towards the delivery limit.
     ///
-    /// - Parameter working: how many messages it works on now; `nil` for what it has said before.
-    /// - Returns: whether it was a consumer.
+    /// - Parameter working: The number of messages that the consumer is processing, or `nil` to use the number that it
+    ///   declared when it subscribed.
+    /// - Returns: Whether the session was a consumer.
     mutating func removeConsumer(_ session: SessionID, working: UInt32?) -> Bool {
         guard let position = position(of: session) else { return false }
         let consumer = consumers.remove(at: position)
@@ -45,7 +46,7 @@ extension Queue {
         return true
     }
 
-    /// The messages that a consumer holds, in the order in which it got them.
+    /// Returns the message IDs in `held`, sorted by the time of their delivery to the consumer.
     func inOrderOfDelivery(_ held: Deque<UInt64>) -> [UInt64] {
         held.map { (entries[$0]?.since ?? .zero, $0) }.sorted { $0 < $1 }.map(\.1)
     }

@@ -1,11 +1,13 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// Messages that were rejected or delivered too often. They wait until they are revived or dropped.
+/// Dead letters: messages that were rejected or reached the delivery limit. They stay in the queue until they are
+/// revived or dropped.
 extension Queue {
     func hasReachedDeliveryLimit(_ entry: Entry) -> Bool { entry.countedDeliveries >= settings.deliveriesMax }
 
-    /// Makes a message ready again, or a dead letter if it was delivered too often.
+    /// Makes a message available for delivery again, or turns it into a dead letter if it has reached the delivery
+    /// limit.
     mutating func requeue(_ id: UInt64) {
         entries[id]?.holder = nil
         if let entry = entries[id], hasReachedDeliveryLimit(entry) {
@@ -25,7 +27,8 @@ extension Queue {
 
     mutating func revive(_ id: UInt64) -> Bool {
         guard dead.remove(id) else { return false }
-        // The count goes on, so that consumers can tell this delivery from earlier ones.
+        // Exempt the earlier deliveries from the limit instead of resetting the count, because consumers use the count
+        // to distinguish deliveries.
         let deliveries = entries[id]?.deliveries ?? 0
         entries[id]?.forgiven = deliveries
         ready.insert(inOrder: id)

@@ -2,9 +2,10 @@ import DequeModule
 import FlotillaMachine
 import FlotillaWire
 
-/// Messages that wait until a time before they are delivered. The leader has a timer for the first of them.
+/// Delayed messages, which are not delivered before their due time. The leader keeps one timer, for the earliest due
+/// time.
 extension Queue {
-    /// A message that waits. Ordered by time, then by number.
+    /// A delayed message, ordered by due time and then by message ID.
     struct Delayed: Comparable, Sendable {
         var due: LeaderTime
         var id: UInt64
@@ -12,11 +13,11 @@ extension Queue {
     }
 
     private static let timer = "due"
-    /// The most messages that become ready at once. For more, the timer fires again, so that the node's other clusters
-    /// get their turn.
+    /// The maximum number of delayed messages that one timeout makes ready. If more are due, the timer fires again, so
+    /// that the queue does not block the node's other clusters.
     static let dueAtOnce = 10_000
 
-    /// The end of a delay; `nil` if there is none.
+    /// Returns the due time for a delay of `milliseconds` after `time`, or `nil` if the delay is zero.
     static func due(_ milliseconds: UInt64, after time: LeaderTime) -> LeaderTime? {
         milliseconds == 0 ? nil : time.advanced(by: .milliseconds(Int64(clamping: milliseconds)))
     }
@@ -44,7 +45,7 @@ extension Queue {
         delayed.remove(Delayed(due: due, id: id))
     }
 
-    /// Makes messages ready whose time has come.
+    /// Makes up to `dueAtOnce` delayed messages ready for delivery, if their due time is at or before `time`.
     mutating func endDelays(at time: LeaderTime) {
         var due: [UInt64] = []
         while let next = delayed.first, next.due <= time, due.count < Self.dueAtOnce {

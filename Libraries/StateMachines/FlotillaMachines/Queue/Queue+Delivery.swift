@@ -5,7 +5,7 @@ import NIOCore
 
 /// Delivers messages to consumers.
 extension Queue {
-    /// Delivers ready messages to consumers that may hold more, round robin.
+    /// Delivers ready messages round robin to the consumers that are below their prefetch limit.
     mutating func deliverReady(at context: ApplyContext, _ effects: inout Effects) {
         var outgoing: [(session: SessionID, deliveries: [Delivery])] = []
         while let id = ready.first, let position = nextConsumer(at: context.machineVersion) {
@@ -25,7 +25,7 @@ extension Queue {
         for (session, deliveries) in outgoing { send(deliveries, to: session, &effects) }
     }
 
-    /// The position of the next consumer that may hold more.
+    /// Returns the position of the next consumer in round-robin order that can accept another message.
     private func nextConsumer(at version: MachineVersion) -> Int? {
         for step in consumers.indices {
             let position = (turn + step) % consumers.count
@@ -49,8 +49,8 @@ extension Queue {
         }
     }
 
-    /// Sends a consumer all messages that it holds again, because it asks for them or there is a new leader. A message to
-    /// a session can be lost.
+    /// Resends all messages that a consumer holds, and returns their number. Called when the consumer sends `resume`
+    /// and when a new leader starts, because the earlier deliveries may have been lost.
     func redeliver(to session: SessionID, _ effects: inout Effects) -> Int {
         guard let position = position(of: session) else { return 0 }
         let deliveries = inOrderOfDelivery(consumers[position].held).compactMap { delivery($0) }
@@ -60,11 +60,12 @@ extension Queue {
 }
 
 extension Queue.Consumer {
-    /// Whether it may get another message.
+    /// Returns whether the consumer's prefetch limits allow another message.
     fileprivate func hasCapacity(at version: MachineVersion) -> Bool {
         guard held.count < prefetch else { return false }
         guard version >= 2, let working else { return true }
-        // By the message that waits, its client notices that it wants to work on more.
+        // Even above the byte limit, allow one more message than the consumer processes concurrently. That waiting
+        // message tells the client that there is more work, so that the client can increase its concurrency.
         return held.count <= working || heldBytes < Queue.Settings.prefetchBytes
     }
 }

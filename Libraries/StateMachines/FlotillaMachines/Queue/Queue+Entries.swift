@@ -1,5 +1,6 @@
 extension Queue {
-    /// The messages by their numbers. Unlike a dictionary, it shrinks, and a change during a snapshot copies little of it.
+    /// The queue's messages, by ID. Unlike a `Dictionary`, the B+ tree frees memory as it shrinks, and a change during
+    /// a snapshot copies only a few nodes.
     struct Entries: Sendable {
         private struct Numbered: SharedTreeElement {
             let key: UInt64
@@ -16,7 +17,7 @@ extension Queue {
             set { if let newValue { tree.put(Numbered(key: id, entry: newValue)) } else { tree.remove(id) } }
         }
 
-        /// Visits the messages from a number on, in order, until `body` returns `false`.
+        /// Calls `body` for each message with an ID of at least `id`, in ascending order, until `body` returns `false`.
         func visit(from id: UInt64, _ body: (UInt64, Entry) -> Bool) { tree.visit(from: id) { body($0.key, $0.entry) } }
     }
 }

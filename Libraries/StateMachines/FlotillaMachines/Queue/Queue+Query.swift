@@ -15,19 +15,19 @@ extension Queue {
         case dead(after: UInt64, limit: UInt32)
     }
 
-    /// The size of a queue.
+    /// The message counts, size and limits of a queue.
     public struct Status: Equatable, Sendable {
-        /// Messages that wait for a consumer.
+        /// The number of messages that are ready for delivery.
         public var ready: Int
-        /// Messages that consumers hold.
+        /// The number of messages that have been delivered to a consumer and not yet acknowledged.
         public var held: Int
-        /// Dead letters.
+        /// The number of dead letters.
         public var dead: Int
-        /// Sessions that are consumers.
+        /// The number of subscribed consumers.
         public var consumers: Int
-        /// The bytes of all messages.
+        /// The total size of all message bodies in bytes.
         public var bytes: Int
-        /// Messages that were enqueued or given back with a delay that has not ended.
+        /// The number of messages that were enqueued or returned with a delay that has not elapsed yet.
         public var delayed = 0
         /// The limits, or `nil` if a node of release 0.1 answered.
         public var limits: Settings?
@@ -64,7 +64,8 @@ extension Queue {
         return Self.batch(of: found) { entries[$0]?.body.count ?? 0 }.compactMap { delivery($0) }
     }
 
-    /// As many messages from the front as are sent at once. At least one, however long it is.
+    /// Returns the longest prefix of `messages` that fits into `Settings.messageBytes`. Includes the first message even
+    /// if it alone exceeds the limit.
     static func batch<Messages: Collection>(
         of messages: Messages, size: (Messages.Element) -> Int
     ) -> Messages.SubSequence {
@@ -115,8 +116,8 @@ extension Queue.Query {
 }
 
 extension Queue.Answer {
-    /// A byte for the kind of answer and its content. A status is five numbers of 8 bytes. Behind them are the number of
-    /// delayed messages and the limits, which nodes of the first release don't have.
+    /// Writes a tag byte, followed by the status or the messages. A status consists of five 8-byte counts, followed by
+    /// the number of delayed messages and the limits. Nodes of release 0.1 omit the last two parts.
     public func encode(into buffer: inout ByteBuffer) {
         switch self {
         case .status(let status):
@@ -151,7 +152,7 @@ extension Queue.Answer {
 }
 
 extension WireReader {
-    /// Reads a number of messages, consumers or bytes.
+    /// Reads an 8-byte count, and throws if the count does not fit into an `Int`.
     fileprivate mutating func count() throws(WireError) -> Int {
         guard let count = Int(exactly: try integer(as: UInt64.self)) else {
             throw WireError(.limit, "more of something than can be counted")

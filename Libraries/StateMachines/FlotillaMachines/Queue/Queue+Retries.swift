@@ -3,21 +3,23 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Redelivers messages after a delay, from version 3 on.
+/// Delayed redelivery of messages that a consumer returns to the queue. Requires version 3 of the state machine.
 extension Queue {
-    /// A command that gives messages back and delays their redelivery.
+    /// A command that returns messages to the queue and delays their redelivery.
     ///
     /// This is not a case of `Command`, because a new case would break exhaustive switches in applications.
     package struct Retry: WireCodable, Equatable {
         package enum Delay: Equatable, Sendable {
-            /// A delay that grows with the message's deliveries. Earlier versions redeliver immediately.
+            /// An exponential backoff based on the message's delivery count. State machine versions before 3 redeliver
+            /// immediately.
             case backoff
-            /// A fixed delay. Earlier versions reject the command.
+            /// A fixed delay. State machine versions before 3 reject the command.
             case milliseconds(UInt64)
         }
 
         static let firstVersion: MachineVersion = 3
-        /// The tag of `Command.giveBack`. A flag follows the IDs, and earlier versions ignore that flag.
+        /// A retry with backoff reuses the tag of `Command.giveBack`, and adds a flag after the message IDs. State
+        /// machine versions before 3 ignore the flag.
         private static let backoffTag: UInt8 = 5
         private static let fixedDelayTag: UInt8 = 12
 
@@ -57,7 +59,8 @@ extension Queue {
 
     /// Decodes a command, and rejects commands that `version` does not support.
     ///
-    /// A delayed give-back is only validated here, and is returned without its delay. `applyEncoded` applies it.
+    /// A command that returns messages with a delay is only validated here, and is decoded as `giveBack` without the
+    /// delay. `applyEncoded` applies that command.
     public static func readCommand(
         from reader: inout WireReader, at version: MachineVersion
     ) throws(WireError) -> Command {
@@ -68,7 +71,8 @@ extension Queue {
         return .giveBack(try Retry(from: &reader).ids)
     }
 
-    /// Applies a give-back with its delay. Returns `nil` for other commands, and before version 3.
+    /// Applies a command that returns messages to the queue, with or without a delay. Returns `nil` for other commands,
+    /// and before version 3.
     public mutating func applyEncoded(
         _ command: UnsafeRawBufferPointer, at context: ApplyContext, effects: inout Effects
     ) -> Reply? {
@@ -82,8 +86,8 @@ extension Queue {
         return .done(count: count)
     }
 
-    /// Takes back those messages that the command's session holds, and returns their number. A message that has reached
-    /// the delivery limit becomes a dead letter without a delay.
+    /// Returns the messages in `ids` to the queue if the command's session holds them, and returns the number of such
+    /// messages. A message that has reached the delivery limit becomes a dead letter immediately.
     mutating func giveBack(_ ids: [UInt64], after delay: Retry.Delay, at context: ApplyContext) -> Int {
         guard let session = context.session else { return 0 }
         var count = 0

@@ -12,24 +12,24 @@ extension Queue {
         /// The maximum total size of all messages in bytes. The queue keeps all messages in memory.
         public var bytesMax = 256 << 20
 
-        /// How many message keys are remembered.
+        /// The number of recent deduplication keys that the queue retains.
         static let keysKept = 16_384
         /// The most messages that a consumer may hold.
         package static let prefetchMax: UInt32 = 4_096
-        /// A consumer that holds so many bytes gets only the messages that it works on, and one more. Otherwise the replies
-        /// to its commands would wait behind deliveries.
+        /// The prefetch limit in bytes. A consumer that holds this many bytes receives only the messages that it can
+        /// process concurrently, plus one. Otherwise, the replies to its commands would queue behind large deliveries.
         static let prefetchBytes = 4 << 20
-        /// The most messages in an answer. The other limit, of bytes, also holds for what is sent to a consumer at
-        /// once.
+        /// The maximum number of messages in a query result. `messageBytes` limits the size of a query result and of
+        /// each batch of deliveries.
         static let pageMax: UInt32 = 1_000
         static let messageBytes = 1 << 20
-        /// The longest key in bytes.
+        /// The maximum length of a deduplication key in bytes.
         static let keyBytes = 255
 
-        /// The defaults.
+        /// Creates settings with the default limits.
         public init() {}
 
-        /// The deliveries (4 bytes), the messages (8) and the bytes (8).
+        /// Writes `deliveriesMax` (4 bytes), `messagesMax` (8 bytes) and `bytesMax` (8 bytes).
         public func encode(into buffer: inout ByteBuffer) {
             buffer.writeLittle(deliveriesMax)
             buffer.writeLittle(UInt64(messagesMax))
@@ -61,15 +61,15 @@ extension Queue {
         /// The maximum total size of all messages in bytes. Lowering the limit deletes no messages.
         public var bytesMax: Int?
 
-        /// Changes of these limits.
+        /// Creates a change of the given limits. Omitted limits stay unchanged.
         public init(deliveriesMax: UInt32? = nil, messagesMax: Int? = nil, bytesMax: Int? = nil) {
             (self.deliveriesMax, self.messagesMax, self.bytesMax) = (deliveriesMax, messagesMax, bytesMax)
         }
 
-        /// Whether a queue can have such limits.
+        /// Whether the limits are in the supported range: fewer than 2^40 messages and fewer than 2^50 bytes.
         package var arePossible: Bool { messagesMax ?? 1 < 1 << 40 && bytesMax ?? 1 < 1 << 50 }
 
-        /// As `Settings`, with 0 for a limit that stays.
+        /// Writes the limits in the format of `Settings`, with 0 for a limit that stays unchanged.
         public func encode(into buffer: inout ByteBuffer) {
             buffer.writeLittle(deliveriesMax ?? 0)
             buffer.writeLittle(UInt64(clamping: messagesMax ?? 0))

@@ -2,26 +2,29 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// A snapshot is a first piece with everything but the messages, and pieces with the messages in ascending order.
+/// A snapshot consists of a header chunk, followed by chunks with the messages in ascending order of ID. Sizes are in
+/// bytes.
 ///
-/// First piece: the byte 1, the last number (8 bytes), the position of the next consumer (4), a list of consumers, and
-/// a list of keys, oldest first. A consumer is its session (8) and prefetch (4); a key is a block and the number of its
-/// message (8).
+/// The header chunk contains the tag 1, the last message ID (8), the round-robin position (4), a list of consumers, and
+/// a list of deduplication keys, oldest first. A consumer is its session (8) and its prefetch limit (4). A key is its
+/// length-prefixed bytes and the ID of its message (8).
 ///
-/// Other pieces: the byte 2 and a list of messages. A message is its number (8), its deliveries (4), how many of them
-/// no longer count (4), whether it is a dead letter (1), its holder (8, 0 for none), and its body (a block).
+/// A message chunk contains the tag 2 and a list of messages. A message is its ID (8), its delivery count (4), the
+/// number of deliveries that are exempt from the limit (4), a dead-letter flag (1), the session that holds it (8, or 0
+/// for none), and its length-prefixed body.
 ///
-/// From version 1 of the machine on, the first byte of the first piece is 3 and that of the others 4. Behind
-/// a consumer stands how many messages it works on, plus 1 (4, 0 if it has not said that). At the end of the first piece
-/// are the limits that were changed (`LimitChanges`). Behind the body of a message are the index at which its holder got it
-/// (8) and the time until which it waits (8, 0 for none).
+/// From state machine version 1 on, the tags are 3 and 4, and three parts are added. Each consumer is followed by the
+/// number of messages that it processes concurrently, plus 1 (4, or 0 if undeclared). The header chunk ends with the
+/// changed limits (`LimitChanges`). Each message body is followed by the log index of its delivery (8) and its due time
+/// (8, or 0 for none).
 extension Queue {
-    /// Each message, consumer and key takes about 48 bytes beside the bodies.
+    /// The estimated snapshot size: the message bodies, plus about 48 bytes for each message, consumer and
+    /// deduplication key.
     public var estimatedLiveBytes: Int? { bytes + (entries.count + consumers.count + recentKeys.count) * 48 }
     public static var hasComparableSnapshots: Bool { true }
 
     public func snapshot() -> StateSnapshot? {
-        // The cursor is the lowest number that the next piece may have; 0 before the first piece.
+        // The cursor is the lowest message ID for the next chunk, or 0 if the header chunk has not been written yet.
         StateSnapshot(from: UInt64(0)) { [self] next in
             guard next == 0 else { return piece(from: &next) }
             next = 1
@@ -90,7 +93,7 @@ extension Queue {
         guard reader.remaining == 0 else { throw WireError(.malformed, "bytes behind a piece of a queue") }
     }
 
-    /// Sorts what the pieces had in another order.
+    /// Sorts the delayed messages by due time, because the snapshot lists them by ID.
     public mutating func finishRestore() throws(WireError) { delayed.sort() }
 
     private mutating func restoreFirst(_ reader: inout WireReader, of version: MachineVersion) throws(WireError) {
@@ -130,7 +133,7 @@ extension Queue {
         var id: UInt64
         var entry: Entry
         var isDead: Bool
-        /// Until when it waits; zero if it does not.
+        /// The due time of a delayed message, or zero if the message is not delayed.
         var due = LeaderTime(nanosecondsSince1970: 0)
     }
 
@@ -160,7 +163,7 @@ extension Queue {
     }
 
     private mutating func add(_ message: Restored) throws(WireError) {
-        // Ascending numbers keep `ready`, `dead` and `held` sorted.
+        // Require ascending IDs, so that appending keeps `ready`, `dead` and `held` sorted.
         guard message.id > lastRestored else {
             throw WireError(.malformed, "message \(message.id) stands behind \(lastRestored)")
         }

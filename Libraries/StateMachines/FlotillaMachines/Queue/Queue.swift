@@ -22,18 +22,19 @@ import NIOCore
 public struct Queue: StateMachine {
     /// A message and its state.
     struct Entry: Sendable {
-        /// An array, since a buffer would round its length up to a power of two.
+        /// The message body. Stored as an array, because a `ByteBuffer` would round its capacity up to a power of two.
         var body: [UInt8]
         var deliveries: UInt32 = 0
-        /// How many deliveries don't count, because the message was revived as a dead letter, or because its consumer had
-        /// not worked on it.
+        /// The number of deliveries that do not count towards the delivery limit, because the message was revived from
+        /// the dead letters, or because a consumer had only prefetched the message.
         var forgiven: UInt32 = 0
-        /// The consumer that has the message; `nil` for all others.
+        /// The consumer that holds the message, or `nil` if the message is ready, delayed or a dead letter.
         var holder: SessionID?
-        /// The index at which that consumer got it; zero if the consumer has not said how many messages it works on.
+        /// The log index at which the message was delivered to `holder`. Zero if that consumer has not declared how
+        /// many messages it processes concurrently.
         var since = LogIndex.zero
 
-        /// Further deliveries are not counted.
+        /// The value at which the `deliveries` counter stops increasing.
         static let deliveriesMax = UInt32.max - 1
 
         /// The deliveries that count towards the delivery limit and the backoff.
@@ -46,57 +47,60 @@ public struct Queue: StateMachine {
             since = consumer.working == nil ? .zero : index
         }
 
-        /// Has the last delivery not count. Its number stays, so that consumers can tell the next one from it.
+        /// Exempts the last delivery from the delivery limit. `deliveries` is not decremented, because consumers use
+        /// that count to distinguish deliveries.
         mutating func forgiveDelivery() { if forgiven < deliveries { forgiven += 1 } }
     }
 
-    /// A session that gets messages.
+    /// A client session that has subscribed to the queue.
     struct Consumer: Sendable {
         var session: SessionID
-        /// The most messages that it may hold at a time.
+        /// The maximum number of unacknowledged messages that the consumer may hold.
         var prefetch: UInt32
-        /// How many of them it works on at a time, those that it got first; `nil` if it has not said that, so that all
-        /// deliveries count.
+        /// The number of messages that the consumer processes concurrently, in order of delivery. Its other messages
+        /// are only prefetched. If `nil`, all of its deliveries count towards the delivery limit.
         var working: UInt32?
-        /// The numbers of the messages that it holds, ascending. They match `Entry.holder`, so a snapshot needs no list
-        /// of its own.
+        /// The IDs of the messages that the consumer holds, in ascending order. Derived from `Entry.holder`, so
+        /// snapshots omit the list.
         var held = Deque<UInt64>()
-        /// The bytes of these messages.
+        /// The total size of the bodies of the messages in `held`.
         var heldBytes = 0
     }
 
     /// The name under which nodes register the state machine: `queue`.
     public static var registryName: String { "queue" }
 
-    /// Selects the snapshot format. It is at most 1 after a restore, so commands use the version of their context.
+    /// The state machine version, which is used only to select the snapshot format. A restore sets the value to at most
+    /// 1, so commands must use the version in their `ApplyContext` instead.
     var version: MachineVersion = 0
-    /// The limits now.
+    /// The current limits, including all changes.
     var settings: Settings
     /// The limits that were changed since the cluster was started.
     var changes = LimitChanges()
     var entries = Entries()
-    /// The most messages since the lists of numbers have last given memory back. No part of the state.
+    /// The peak number of messages since `shrinkLists()` last freed unused capacity. Not part of the replicated state.
     var mostEntries = 0
-    /// The numbers of messages that wait for a consumer, ascending.
+    /// The IDs of the messages that are ready for delivery, in ascending order.
     var ready = Deque<UInt64>()
-    /// The numbers of dead letters, ascending.
+    /// The IDs of the dead letters, in ascending order.
     var dead = Deque<UInt64>()
-    /// The messages that wait until a time, in the order of these times.
+    /// The delayed messages, ordered by due time.
     var delayed = Deque<Delayed>()
-    /// The time of each of them.
+    /// The due time of each delayed message, by message ID.
     var dueTimes: [UInt64: LeaderTime] = [:]
-    /// In the order in which they subscribed.
+    /// The consumers, in the order in which they subscribed.
     var consumers: [Consumer] = []
     /// The position of the consumer that gets the next message.
     var turn = 0
     var lastID: UInt64 = 0
-    /// The number of the last message that was restored from a snapshot.
+    /// The ID of the last message that was restored from a snapshot, for checking that the IDs ascend.
     var lastRestored: UInt64 = 0
-    /// The bytes of all messages, including dead letters.
+    /// The total size of all message bodies in bytes, including dead letters.
     var bytes = 0
-    /// How many messages this member has seen refused because the queue was full. A metric, and no part of the state.
+    /// The number of messages that this member has rejected because the queue was full. A metric that is not part of
+    /// the replicated state.
     var refused: UInt64 = 0
-    /// The keys of the latest messages that had one, oldest first.
+    /// The most recent deduplication keys, oldest first.
     var recentKeys = Deque<ByteBuffer>()
     var idsByKey: [ByteBuffer: UInt64] = [:]
 
@@ -159,7 +163,7 @@ public struct Queue: StateMachine {
         }
     }
 
-    /// Handles an ended session, an expired delay or a version change.
+    /// Handles a closed or expired session, the timer for delayed messages, or a version change.
     public mutating func handle(_ event: MachineEvent, at context: ApplyContext, effects: inout Effects) {
         switch event {
         case .down(let session, _): _ = removeConsumer(session, working: nil)
@@ -185,7 +189,7 @@ public struct Queue: StateMachine {
         if !delayed.isEmpty { setTimer(&effects) }
     }
 
-    // MARK: Messages in
+    // MARK: Adding messages
 
     private mutating func enqueue(_ body: ByteBuffer, _ key: ByteBuffer?, until due: LeaderTime? = nil) -> Reply {
         if let key, let number = idsByKey[key] { return .enqueued(id: number, isNew: false) }
@@ -194,7 +198,7 @@ public struct Queue: StateMachine {
             return .full
         }
         lastID += 1
-        // Copied, because the command shares its memory with a whole batch of the log.
+        // Copy the body, because a slice of the command would retain the buffer of a whole batch of log entries.
         entries[lastID] = Entry(body: Array(buffer: body))
         bytes += body.readableBytes
         if let due { delay(lastID, until: due) } else { ready.append(lastID) }
@@ -208,9 +212,10 @@ public struct Queue: StateMachine {
         while recentKeys.count > Settings.keysKept { idsByKey[recentKeys.removeFirst()] = nil }
     }
 
-    // MARK: Messages out
+    // MARK: Removing messages
 
-    /// Whether a session may change a message: it holds the message, or nobody does.
+    /// Returns whether `session` may settle or reject a message. The message must exist, and no other consumer may hold
+    /// it.
     func mayChange(_ id: UInt64, _ session: SessionID?) -> Bool {
         guard let entry = entries[id] else { return false }
         return entry.holder == nil || entry.holder == session
@@ -224,7 +229,7 @@ public struct Queue: StateMachine {
         return true
     }
 
-    /// Ends the wait of a message for a consumer, or for its time.
+    /// Removes a message from the ready list or from the delayed list, whichever contains the message.
     mutating func unlist(_ id: UInt64) { if !ready.remove(id) { endDelay(of: id) } }
 
     mutating func remove(_ id: UInt64) {
@@ -234,7 +239,7 @@ public struct Queue: StateMachine {
         if mostEntries > 4 * entries.count + 4_096 { shrinkLists() }
     }
 
-    /// Takes a message from its holder, if it has one.
+    /// Detaches a message from the consumer that holds it, if any. Does not requeue the message.
     mutating func release(_ id: UInt64) {
         guard let holder = entries[id]?.holder else { return }
         entries[id]?.holder = nil

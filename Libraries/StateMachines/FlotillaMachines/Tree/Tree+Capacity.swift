@@ -50,7 +50,8 @@ extension Tree: MachineWithHistory {
         return tree.droppableBytes
     }
 
-    /// Compacts the older half of the revisions, once the last compaction has freed its memory.
+    /// Appends a command that compacts the older half of the retained revisions. Does nothing until the previous
+    /// compaction has finished freeing its memory.
     package static func dropHistory(in host: HostedMachine, effects: inout Effects) {
         guard let tree = (host as? MachineHost<Tree>)?.state, tree.history.kept == tree.history.compacted,
             tree.history.kept < tree.revision, !tree.needsSweep

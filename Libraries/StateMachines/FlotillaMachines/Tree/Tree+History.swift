@@ -5,7 +5,8 @@ import FlotillaWire
 /// later log entries are applied.
 extension Tree {
     struct History {
-        /// A revision and the time at which it becomes settled or exceeds the retention period.
+        /// A revision and a deadline: the time at which the revision becomes older than `grace` or than the retention
+        /// period.
         struct Mark: Sendable {
             var revision: Int64
             var time: LeaderTime
@@ -30,8 +31,8 @@ extension Tree {
 
         init(startingAt revision: Int64) { (compacted, kept, settled) = (revision, revision, revision) }
 
-        /// Schedules the compaction of a new revision. Revisions within one twelfth of the retention period share a
-        /// mark.
+        /// Schedules the compaction of a new revision after `seconds`. Revisions within one twelfth of the retention
+        /// period share one entry in `marks`.
         mutating func note(_ revision: Int64, at time: LeaderTime, keptFor seconds: Int) {
             guard seconds > 0 else { return }
             let (end, overflow) = time.nanosecondsSince1970.addingReportingOverflow(UInt64(seconds) * 1_000_000_000)
@@ -100,8 +101,8 @@ extension Tree {
         history = History(startingAt: wanted)
     }
 
-    /// The amount of history that is retained for standbys and exports, regardless of its age and of `max-bytes`. A
-    /// lower `history-bytes` limit takes precedence.
+    /// The number of bytes of history that are retained regardless of age and of `max-bytes`, so that exports and
+    /// standby trees that copy this tree can catch up. A lower `history-bytes` limit takes precedence.
     var leastHistoryBytes: Int {
         version > 0 && settings.historySeconds > 0 ? min(16 << 20, settings.maxBytes / 8) : 0
     }
@@ -138,8 +139,8 @@ extension Tree {
                 records.sweep(event, for: history.kept)
                 budget.spend(bytes: event.record.keyByteCount)
             } else if history.kept < lastToDrop {
-                // Advance by several revisions, because each step sweeps the events of the oldest retained revision
-                // twice.
+                // Advance by up to 32 revisions at a time. The events of the oldest retained revision are processed
+                // twice, so advancing by single revisions would double the work.
                 history.kept += min(32, 1 + (lastToDrop - history.kept) / 64)
                 history.compacted = max(history.compacted, history.kept)
                 budget.spend(bytes: 0)

@@ -8,8 +8,8 @@ extension Tree {
         struct Entry: SharedTreeElement {
             let key: Int64
             let seconds: Int64
-            /// The lease clock's value at which the lease expires, unless a leader change extends the lease. See
-            /// `end(of:)`.
+            /// The tick of the lease clock (`Leases.clock`) at which the lease expires, unless a leader change extends
+            /// the lease. See `end(of:)`.
             var deadline: Int64
         }
 
@@ -23,11 +23,11 @@ extension Tree {
 
         private(set) var entries = SharedTree<Entry>()
         private var deadlines = SharedTree<Deadline>()
-        /// The lease clock: the number of times that the timer has fired.
+        /// The lease clock, which counts how often the once-per-second lease timer has fired.
         var clock: Int64 = 0
-        /// The Raft term in which the timer last fired.
+        /// The Raft term in which the once-per-second lease timer last fired.
         var term = Term.zero
-        /// The value of `clock` before the timer first fired in `term`.
+        /// The value of `clock` when `term` began, which is the time from which a new leader restarts all leases.
         var termStart: Int64 = 0
         var isTimerSet = false
 

@@ -60,7 +60,8 @@ extension Tree {
     ) -> Reply? {
         guard command.first == LimitChanges.tag, context.machineVersion > 0 else { return nil }
         var reader = WireReader(ByteBuffer(bytes: command.dropFirst()))
-        // `readCommand` reports the error.
+        // Return `nil` for a malformed command. The caller then passes the command to `readCommand`, which reports the
+        // error.
         guard let changes = try? LimitChanges(from: &reader) else { return nil }
         let old = settings
         settings = changes.applied(to: old)

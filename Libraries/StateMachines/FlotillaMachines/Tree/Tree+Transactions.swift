@@ -3,7 +3,7 @@ import NIOCore
 /// Operations run in two passes. The first pass evaluates all conditions and validates the selected operations against
 /// the state before the command. The second pass runs those operations in order.
 extension Tree {
-    /// An operation that the first pass has validated.
+    /// A validated operation that is ready to run, with the branch of each transaction already chosen.
     private enum Step {
         case read(Read)
         case put(Put, kept: TreeRecord?)
@@ -14,7 +14,7 @@ extension Tree {
     private struct Plan {
         var budget = TreeBudget()
         var writes = false
-        /// Whether the second pass reads, and so may exceed the budget.
+        /// Whether running the operation reads records, in which case it can fail by exceeding the read budget.
         var reads = false
         /// The owners of `whileExists` lifetimes, which must exist after the operation has run.
         var owners: [TreePath] = []

@@ -60,7 +60,7 @@ extension Tree {
         /// already changed earlier in the same revision.
         var earlier: Item??
 
-        /// The item one revision earlier. It differs from `old` if a transaction changes a key twice.
+        /// The key's item at the previous revision. Differs from `old` if a transaction changed the key twice.
         package var beforeRevision: Item? { earlier ?? old }
         /// The key as a path.
         public var path: TreePath { TreePath(key: key) }

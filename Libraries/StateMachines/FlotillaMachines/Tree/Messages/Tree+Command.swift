@@ -17,8 +17,8 @@ extension Tree {
         case compact(Int64)
         /// Advances the tree to a higher revision and discards all earlier history.
         case raiseRevision(Int64)
-        /// Claims a trigger for the duration of a lease, creating the trigger if necessary. The outcome is the
-        /// trigger's position.
+        /// Makes the holder of a lease the exclusive runner of a trigger, and creates the trigger if necessary. The
+        /// outcome is the trigger's position in the history.
         case claimTrigger(String, Lease, on: TreePattern)
         /// Advances the stored position of a trigger that the lease has claimed. The position never moves backward.
         case moveTrigger(String, Lease, to: Position)

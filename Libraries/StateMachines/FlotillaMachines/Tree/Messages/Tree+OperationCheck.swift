@@ -80,13 +80,13 @@ private struct WrittenKeys {
     private var ranges: [Tree.KeyRange] = []
 
     static func check(_ operations: [Tree.Operation]) throws(Tree.Refusal) {
-        // The usual branch is one put, which needs no sets.
+        // Skip the duplicate check for the common case of a single put, to avoid allocating sets.
         if operations.count == 1, case .put = operations[0] { return }
         _ = try WrittenKeys(operations)
     }
 
     init(_ operations: [Tree.Operation]) throws(Tree.Refusal) {
-        // Deleting a range without an upper bound does not conflict with a put.
+        // As in etcd, ignore deletions of ranges without an upper bound when checking for conflicts with puts.
         for case .delete(let delete) in operations where delete.range.end != nil {
             if delete.range.isSingleKey { deletes.insert(delete.range.start) } else { ranges.append(delete.range) }
         }

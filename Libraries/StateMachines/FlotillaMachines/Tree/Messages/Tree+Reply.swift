@@ -74,7 +74,7 @@ extension Tree {
 }
 
 extension FlotillaError {
-    /// The error that the SDK throws for a refusal.
+    /// Creates the error that the SDK throws when a tree rejects a request.
     package init(_ refusal: Tree.Refusal) {
         let code: Code =
             switch refusal.reason {

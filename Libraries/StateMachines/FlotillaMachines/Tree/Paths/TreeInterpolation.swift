@@ -3,7 +3,7 @@
 /// The characters `/`, `*` and `%` in interpolated text are percent-encoded, so user input cannot add path components
 /// or wildcards. The compiler uses this type for interpolated literals; you do not need to create an instance.
 public struct TreeInterpolation: StringInterpolationProtocol {
-    /// A byte, or `wildcard`.
+    /// One element of a path or pattern: a byte value from 0 to 255, or `wildcard`.
     typealias Token = UInt16
 
     static var wildcard: Token { 256 }

@@ -3,7 +3,7 @@
 struct TreeBudget {
     var records = Tree.Limits.readRecords
     var bytes = Tree.Limits.readBytes
-    /// The number of further keys that can be returned without charging `TreeRecord.overheadBytes`.
+    /// The remaining number of result keys that are exempt from the per-record charge of `TreeRecord.overheadBytes`.
     var keysWithoutOverhead = 0
 
     /// The budget for one page of a large result. It allows 1,000 keys with 1 MiB of data in a single round trip.

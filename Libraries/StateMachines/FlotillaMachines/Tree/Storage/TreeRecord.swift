@@ -18,10 +18,10 @@ struct TreeRecord: @unchecked Sendable {
         var revision: Int64
         var createRevision: Int64 = 0
         var version: Int64 = 0
-        /// The lease ID of a leased key, or the lease clock's value at which an expiring key is deleted.
+        /// For a leased key, the lease ID. For an expiring key, its deadline on the lease clock, which counts seconds.
         var holder: Int64 = 0
-        /// With `skipPlace`, the position of an earlier record of the same key, or 0 for none. Historical reads follow
-        /// this pointer to skip many records in one step.
+        /// Together with `skipPlace`, the history position of an earlier record of the same key, or 0 for none. Reads
+        /// at an old revision follow this pointer to skip many records in one step.
         var skipRevision: Int64 = 0
         var skipPlace: UInt32 = 0
         var place: UInt32
@@ -105,7 +105,8 @@ struct TreeRecord: @unchecked Sendable {
         }
     }
 
-    /// The start of the record, for prefetching. Neighbours by key are rarely neighbours in memory.
+    /// The first bytes of the record, for prefetching during a scan. Records with adjacent keys are rarely adjacent in
+    /// memory.
     var memory: MemoryRange { MemoryRange(of: storage, bytes: 384) }
 
     /// Returns an upper bound on the number of bytes that `encodeItem` writes.

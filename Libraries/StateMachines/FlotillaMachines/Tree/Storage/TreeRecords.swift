@@ -79,10 +79,10 @@ struct TreeRecords: Sendable {
     private(set) var historyBytes = 0
     /// `liveBytes` without the sizes of the values.
     private(set) var keyBytes = 0
-    /// The part of `historyBytes` that belongs to events before `swept`, which are those of the oldest retained
-    /// revision.
+    /// The part of `historyBytes` that compaction cannot free. It belongs to the events before `swept`, which are the
+    /// events of the oldest retained revision.
     private(set) var sweptBytes = 0
-    /// How many keys have an owner.
+    /// The number of keys with a `whileExists` lifetime, which are deleted together with another key.
     private(set) var ownedCount = 0
 
     init(swept: Tree.Position = Tree.Position(revision: 0)) { self.swept = swept }
@@ -92,7 +92,8 @@ struct TreeRecords: Sendable {
     /// The current record of a key, or `nil` if the key does not exist.
     subscript(key: Tree.Key) -> TreeRecord? { keys[key].flatMap { $0.record.isPut ? $0.record : nil } }
 
-    /// Visits the newest records of the keys that may have had a value at a revision.
+    /// Calls `body` with the newest record of each key in `range` that exists now or has changed since `revision`.
+    /// These are all keys that may have existed at `revision`.
     func visit(_ range: Tree.KeyRange, at revision: Int64 = .max, _ body: (TreeRecord) -> Bool) {
         keys.visit(from: range.start, to: range.end, where: { $0.count > 0 || $0.revision > revision }) {
             body($0.record)
@@ -133,7 +134,8 @@ struct TreeRecords: Sendable {
         return record.isPut ? record : nil
     }
 
-    /// Visits the keys of one lease or one owner.
+    /// Calls `body` for each key that is attached to the lease or the owner key in `group`, until `body` returns
+    /// `false`.
     func visit(dependentsOf group: Dependent.Key, _ body: (TreeRecord) -> Bool) {
         dependents.visit(from: group) { $0.compareGroup(to: group) == 0 && body($0.record) }
     }
@@ -172,7 +174,8 @@ struct TreeRecords: Sendable {
         events.put(event)
     }
 
-    /// Returns the next event that holds data which reads and watches at or after `revision` do not need.
+    /// Returns the next event for compaction to process: an event that holds data which reads and watches at or after
+    /// `revision` do not need. Returns `nil` if there is no such event.
     func nextToSweep(for revision: Int64) -> Event? {
         guard let first = events.first, first.key.revision <= revision else { return nil }
         if first.key.revision < revision { return first }

@@ -39,10 +39,10 @@ package struct ChangeDispatcher: Sendable {
     private var behind: Set<Int> = []
     /// The watches that also receive empty pages as progress notifications.
     private var wantingProgress: Set<Int> = []
-    /// The watches that need a progress notification immediately after each new revision. The watches in
+    /// The watches that need a progress notification immediately after each new revision. In contrast, the watches in
     /// `wantingProgress` may wait up to a second.
     private var hurrying: Set<Int> = []
-    /// The watches that no request has covered yet.
+    /// The new watches whose key ranges have not been included in a shared query yet.
     private var uncovered: Set<Int> = []
     private var ranges = WatchedRanges()
     /// Whether the last response reached the tree's current revision and contained no watched change.
@@ -50,7 +50,7 @@ package struct ChangeDispatcher: Sendable {
     /// Whether the node may delay the outstanding request until a key in the requested ranges changes.
     private var isWaitingForNews = false
     private var hasDroppedAnswer = false
-    /// Where the next request begins.
+    /// The history position at which the next shared query starts.
     private var position: Tree.Position
     /// The watched changes from `bufferStart` up to `position`.
     private var buffer: Deque<Tree.Change> = []
@@ -157,8 +157,8 @@ package struct ChangeDispatcher: Sendable {
         return request
     }
 
-    /// Whether the owner should cancel the outstanding request and send a new request. Otherwise, a new or hurrying
-    /// watch would wait for up to a second.
+    /// Whether the owner should cancel the outstanding long-polling request and send a new request. Otherwise, a new
+    /// watch, or a watch that needs immediate progress notifications, would wait for up to a second.
     package var needsNewRequest: Bool { isWaitingForNews && !(uncovered.isEmpty && hurrying.isEmpty) }
 
     /// Processes the response to the most recent request.
@@ -170,7 +170,8 @@ package struct ChangeDispatcher: Sendable {
         hasDroppedAnswer = uncovered.count > 8 && !hasDroppedAnswer
         if hasDroppedAnswer { return ([], true, true) }
         if behind.isEmpty { dropBuffer() }
-        // Iterating over a set takes time proportional to its capacity, which removing elements does not reduce.
+        // Rebuild a mostly empty set, because iterating over a set takes time proportional to its capacity, which
+        // removals do not reduce.
         if behind.capacity > 8 * behind.count + 64 { behind = Set(Array(behind)) }
         var hasNews = false
         if case .changes(let page) = reply.outcome {

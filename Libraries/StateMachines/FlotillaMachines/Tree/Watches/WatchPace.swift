@@ -17,8 +17,8 @@ package struct WatchPace: Sendable {
     package static let patience = Duration.seconds(5)
     private static let longestPause = Duration.milliseconds(50)
 
-    /// The log index that the responses have reached. Decreases only if recovery from quorum loss truncated the Raft
-    /// log.
+    /// The highest log index at which a query has been answered. Decreases only if recovery from quorum loss truncated
+    /// the Raft log.
     private var index = LogIndex.zero
     private var nextCheck = Duration.zero
     /// Whether the last response followed a failed query and revealed new entries, which suggests that a member is

@@ -6,7 +6,8 @@ struct WatchedRanges: Sendable {
     /// The indexes, largest first.
     private var indexes: [RangeIndex] = []
     private var count = 0
-    /// A limited number of ranges, with bounds of limited length, that together contain all watched keys.
+    /// The key ranges for the shared query, which together contain all watched keys. Their number and the length of
+    /// their bounds are limited, so the ranges may also contain unwatched keys.
     private(set) var cover: [Tree.KeyRange] = []
     /// Whether `cover` may be wider than it has to be.
     private var isLoose = false
