@@ -1,5 +1,7 @@
-/// An optional property that costs one word while it is `nil`, for properties that few of many objects have. A value is
-/// kept in a heap object of its own, and every change allocates a new one.
+/// Stores an optional value on the heap, so that the property occupies only one word while it is `nil`.
+///
+/// Use this wrapper for properties that are `nil` in most instances. Every change of the value allocates a new heap
+/// object.
 @propertyWrapper
 package struct Indirect<Value> {
     private final class Box {
@@ -9,15 +11,15 @@ package struct Indirect<Value> {
 
     private var box: Box?
 
-    /// Begins as `nil`.
+    /// Creates a wrapper whose value is `nil`.
     package init() {}
 
     package var wrappedValue: Value? {
         get { box?.value }
         set { box = newValue.map { Box($0) } }
         _modify {
-            // The box is dropped first, so that the value has one owner and a buffer in it grows in place instead of
-            // being copied.
+            // Release the box first, so that the value is uniquely referenced and its buffers can be changed in place
+            // instead of being copied.
             var value = box?.value
             box = nil
             defer { box = value.map { Box($0) } }

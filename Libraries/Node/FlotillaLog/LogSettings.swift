@@ -1,4 +1,5 @@
-/// The settings that apply to all logs on a node. `KernelConfiguration` documents the setting of each name.
+/// The settings that apply to all Raft logs on a node. Each is documented at the `KernelConfiguration` property of the
+/// same name.
 package struct LogSettings {
     var flushBytes: Int
     var logFilesBehind: Int
@@ -24,7 +25,7 @@ package struct LogSettings {
         self.serversPerExtraLogFile = serversPerExtraLogFile
         self.carryBytes = carryBytes
         self.carriedBytesPerFile = carriedBytesPerFile
-        // The bounds prevent overflows in calculations.
+        // Cap both sizes, so that later calculations cannot overflow.
         self.snapshotBytes = min(snapshotBytes, 1 << 60)
         self.logTailBytes = min(logTailBytes, 1 << 60)
         self.reclaimInterval = reclaimInterval

@@ -2,7 +2,8 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Applies truncations of a Raft log to the files. The host truncates the entries in memory.
+/// Applies truncations of a Raft log to the segments and the WAL. The `LogHost` is responsible for truncating the
+/// entries in memory.
 extension LogStore {
     /// Removes the entries from an index on.
     package func truncate(_ server: Server, from index: LogIndex) {

@@ -2,11 +2,11 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Maintains the files of all servers on a node: it flushes entries to segments, compacts and repairs segments,
+/// Maintains the files of all members on a node: it flushes entries to segments, compacts and repairs segments,
 /// transfers snapshots, and releases the files of the write-ahead log (WAL).
 ///
-/// The store does no I/O and reads no clock. It starts background jobs through its `LogHost`, which reports each
-/// result to `jobEnded`. The state of each server is in a `ServerLog`, which only this module can change.
+/// The store does no I/O and reads no clock. It starts background jobs through its `LogHost`, which reports each result
+/// to `jobEnded`. The state of each member is in a `ServerLog`, which only this module can change.
 ///
 /// The store has one extension for each activity. The `package` functions of those extensions are its entry points.
 package final class LogStore<Host: LogHost> {
@@ -17,11 +17,13 @@ package final class LogStore<Host: LogHost> {
     var closedFiles = ClosedLogFiles()
     var retries = RetrySchedule()
     var receivers: SnapshotReceivers
-    /// Invariant: contains each server whose repair has passed the phase `examining`, once.
+    /// The members with a repair that has passed the `examining` phase. Invariant: each such member appears exactly
+    /// once.
     var repairingServers: [Server] = []
-    /// Invariant: contains each existing server whose log has `isHeldForReaders` set, once.
+    /// The members that retain extra log entries for readers. Invariant: each existing member whose log has
+    /// `isHeldForReaders` set appears exactly once.
     var holdingServers: [Server] = []
-    /// When a server may next take a snapshot only to measure its state.
+    /// The earliest time at which any member may take another snapshot solely to measure the size of its state.
     var nextMeasurement: Instant
 
     package init(host: Host, settings: LogSettings) {
@@ -33,13 +35,13 @@ package final class LogStore<Host: LogHost> {
 
     var now: Instant { host.now }
 
-    /// The number of full WAL files that some server still needs.
+    /// The number of full WAL files that some member still needs.
     package var closedFileCount: Int { closedFiles.count }
 
-    /// When the writes that found the disk full are retried; `nil` if no write has failed.
+    /// The time at which the writes that failed on a full disk are retried, or `nil` if no retry is pending.
     package var nextWriteRetry: Instant? { retries.writes }
 
-    /// Ends the repair and the incoming snapshot of a server that is being stopped or removed.
+    /// Cancels any repair and any incoming snapshot transfer of a member that is being stopped or removed.
     package func close(_ server: Server, because error: FlotillaError) {
         endRepair(of: server)
         endIncomingTransfer(of: server, .cancelled(error))

@@ -2,9 +2,9 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Facts that follow from the state of a log.
+/// Values that are derived from the state of a `ServerLog`.
 extension ServerLog {
-    /// The index of `floor`, or zero.
+    /// The last index of the current snapshot (`floor`), or zero if there is no snapshot.
     package var floorIndex: LogIndex { floor?.index ?? .zero }
 
     package var isRepairing: Bool { repair != nil }
@@ -17,23 +17,26 @@ extension ServerLog {
 
     // MARK: Entries
 
-    /// Whether a truncation hides entries in segments after `flushed`. Only the WAL records the truncation until a
-    /// newer segment hides those entries, so that segment must be written even if nothing needs its entries.
+    /// Whether segments contain truncated entries after `flushed`, or may contain them once the running job finishes.
+    ///
+    /// Only the WAL records the truncation until a newer segment supersedes those entries. That segment must therefore
+    /// be written even if its own entries are not needed.
     var hasUnwrittenTruncation: Bool {
         segments.lastTruncated > flushed || work.isWritingSegments && work.truncatedFrom != nil
     }
 
-    /// Whether the entries that the floor covers need not be flushed.
+    /// Whether the entries that the current snapshot (`floor`) covers can be discarded without being flushed.
     private var floorReplacesEntries: Bool { floor?.liveCount == 0 && !hasUnwrittenTruncation }
 
-    /// The server does not need the WAL for the entries through this index.
+    /// The index through which the member's entries are stored in segments or replaced by a snapshot, and so are no
+    /// longer needed in the WAL.
     package var covered: LogIndex { floorReplacesEntries ? max(flushed, floorIndex) : flushed }
 
-    /// Returns the last entry that may leave memory.
+    /// Returns the index through which entries may be removed from the memory table.
     ///
     /// - Parameters:
-    ///   - settled: the last entry that the server could read from a segment instead, normally the last applied entry.
-    ///   - base: the index after which the Raft log begins.
+    ///   - settled: The last entry that the member could read from a segment instead, normally the last applied entry.
+    ///   - base: The last compacted index of the Raft log.
     package func lastReleasableEntry(settled: LogIndex, base: LogIndex) -> LogIndex {
         max(min(flushed, settled), floorReplacesEntries ? base : .zero)
     }
@@ -48,7 +51,8 @@ extension ServerLog {
 
     func snapshot(_ name: SnapshotName) -> SnapshotFile? { snapshots.snapshots.first { SnapshotName($0) == name } }
 
-    /// Whether a snapshot cannot be sent yet, because its live entries are sent from segments.
+    /// Whether a flush is required before a snapshot can be sent. The log entries that a snapshot refers to are sent
+    /// from segments, so they must be flushed first.
     func needsFlush(toSend file: SnapshotFile) -> Bool { file.liveCount > 0 && flushed < file.index }
 
     /// The snapshots that are being read.
@@ -56,7 +60,8 @@ extension ServerLog {
         [work.snapshotInUse, repair?.snapshot].compactMap { $0 } + outgoing.files + clients.files
     }
 
-    /// The snapshots other than the floor whose live entries must stay for their readers.
+    /// Returns the snapshots, other than the current `floor`, that are being sent or read and that refer to log
+    /// entries. Compaction must keep those entries.
     func pinnedFiles(at now: Instant) -> [SnapshotFile] {
         let read = outgoing.pinnedFiles(at: now).map(\.file) + clients.files
         return snapshots.snapshots.filter { $0 != floor && $0.liveCount > 0 && read.contains($0) }

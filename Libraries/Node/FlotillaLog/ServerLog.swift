@@ -2,13 +2,14 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The segments and snapshots of one server, and the state of the work on those files.
+/// The segments and snapshots of one member, and the state of the background work on those files.
 ///
-/// Other modules can only read a log. `LogStore` changes the log, and every change is reported to the log's owner.
+/// Other modules can only read a `ServerLog`. `LogStore` changes it, and every change is reported to its `LogOwner`.
 package final class ServerLog {
     let uid: ServerUID
     let cluster: ClusterID
-    /// The entries in memory. Only the host changes the table, because the host accounts for its memory.
+    /// The entries in memory. Only the `LogHost` changes the table, because the `LogHost` accounts for the table's
+    /// memory.
     package let table: MemoryTable
     package let policy: StoragePolicy
     /// `unowned` is safe because the store reaches a log only through the log's owner.
@@ -16,7 +17,7 @@ package final class ServerLog {
 
     // MARK: Files
 
-    /// Invariant: a segment leaves the set before its file is deleted.
+    /// The member's segments. Invariant: a segment is removed from the set before its file is deleted.
     package private(set) var segments: SegmentSet { didSet { changed() } }
     /// The snapshots and checkpoints.
     ///
@@ -26,11 +27,12 @@ package final class ServerLog {
     ///
     /// Invariant: only a truncation or a reset lowers the index.
     package private(set) var flushed: LogIndex { didSet { changed() } }
-    /// The snapshot that replaces the log through its index. Recovery starts from this snapshot or from a later snapshot.
+    /// The current snapshot, which replaces the log through the snapshot's index. Recovery starts from this snapshot or
+    /// from a later snapshot.
     ///
-    /// Invariant: the index never decreases, and no truncation reaches it.
+    /// Invariant: the snapshot's index never decreases, and the log is never truncated at or before that index.
     package private(set) var floor: SnapshotFile? { didSet { changed() } }
-    /// The entries in the WAL files through this sequence number were copied to a later file.
+    /// The sequence number of the last WAL file out of which this member's entries were copied to a later WAL file.
     ///
     /// Invariant: the number never decreases.
     private(set) var carriedThrough: UInt64 = 0 { didSet { changed() } }
@@ -42,7 +44,8 @@ package final class ServerLog {
     package internal(set) var reclaiming: Reclaiming { didSet { changed() } }
     var failedRemovals = FailedRemovals() { didSet { changed() } }
     package internal(set) var damagedSnapshots = DamagedSnapshots() { didSet { changed() } }
-    /// Invariant: outside the phase `fetching`, the segment job is `repair`.
+    /// The repair in progress, if any. Invariant: unless the repair is in the `fetching` phase, `work.segmentJob` is
+    /// `repair`.
     @Indirect var repair: Repair? { didSet { changed() } }
     package internal(set) var repairBacklog = RepairBacklog() { didSet { changed() } }
 
@@ -50,18 +53,18 @@ package final class ServerLog {
 
     /// The snapshot that is being received.
     ///
-    /// Invariant: no flush or repair job starts during the transfer. Its segments would count as newer than the
-    /// snapshot's segments, and would hide them.
+    /// Invariant: no flush or repair job starts during the transfer. The job's segments would have higher numbers than
+    /// the snapshot's segments, and would supersede them.
     @Indirect package internal(set) var incoming: IncomingTransfer? { didSet { changed() } }
-    /// Until when offers are ignored because the last snapshot did not fit on the disk. Only a successful transfer
-    /// clears the time.
+    /// The time until which snapshot offers are ignored because the last snapshot did not fit on the disk. Only a
+    /// successful transfer resets the value to `nil`.
     @Indirect package internal(set) var offersIgnoredUntil: Instant? { didSet { changed() } }
     package internal(set) var outgoing = OutgoingTransfers() { didSet { changed() } }
     package internal(set) var clients = ClientReaders() { didSet { changed() } }
-    /// Whether readers keep the log longer than its tail.
+    /// Whether log compaction is being delayed because readers, such as archivers, still need older entries.
     var isHeldForReaders = false { didSet { changed() } }
 
-    /// Creates the log of a recovered server, or of a new server if there are no files.
+    /// Creates the log of a recovered member, or of a new member if `files` is `nil`.
     package init(uid: ServerUID, cluster: ClusterID, table: MemoryTable, files: ServerFiles?, policy: StoragePolicy) {
         self.uid = uid
         self.cluster = cluster
@@ -76,10 +79,13 @@ package final class ServerLog {
         if floor != nil { compaction.requestAfterRestart() }
     }
 
-    /// Creates the log for the object that replaces a server when the server stops or starts again. The files and the
-    /// running jobs carry over. Transfers, readers and repairs do not; the next read finds any damage again.
+    /// Creates the log for the new object that represents a member after the member is stopped or started.
+    ///
+    /// The new log inherits the files and the running jobs of `old`, but not its transfers, readers or repairs. A later
+    /// read detects any corruption again.
     package init(succeeding old: ServerLog, isStarting: Bool) {
-        // A stopped server knows no other members, so it starts neither a transfer nor a repair.
+        // Both conditions also hold for a stopped member, which knows no other members and so never starts a transfer
+        // or a repair.
         precondition(old.incoming == nil && old.repair == nil, "the previous log was not closed")
         precondition(!old.work.isInstalling, "a server cannot stop while it installs a snapshot")
         (uid, cluster, table, policy) = (old.uid, old.cluster, old.table, old.policy)
@@ -111,7 +117,7 @@ package final class ServerLog {
 
     // MARK: Changing segments
 
-    /// More segments than any job writes.
+    /// The size of the range of segment numbers reserved for one job, which is more than any job needs.
     static let segmentNumbersPerJob: UInt64 = 1 << 20
 
     /// Reserves the numbers for the segments of one job, and returns the first number.
@@ -149,7 +155,8 @@ package final class ServerLog {
         work.recordTruncation(from: index)
     }
 
-    /// Hides all entries of the old log, before and after the last entry of the installed snapshot.
+    /// Discards all entries of the old log, both before and after `index`, when an installed snapshot replaces the log.
+    /// The segment files remain until they are compacted.
     func reset(after index: LogIndex) {
         precondition(work.isInstalling, "only an installed snapshot replaces the log")
         segments.truncate(from: LogIndex(1))
@@ -164,7 +171,8 @@ package final class ServerLog {
 
     // MARK: Changing snapshots
 
-    /// Adds a snapshot or checkpoint of this server. A promoted checkpoint no longer exists under its old name.
+    /// Adds a snapshot or checkpoint that this member has written. Removes any checkpoint at the same index, because
+    /// promoting a checkpoint to a snapshot renames its file.
     func addWritten(_ file: SnapshotFile) {
         snapshots.remove(snapshots.checkpoints.filter { $0.index == file.index })
         snapshots.insert(file)
@@ -176,7 +184,8 @@ package final class ServerLog {
         addCommitted(liveEntries)
     }
 
-    /// The entries that a received snapshot needs arrived with the snapshot, so they need no flush.
+    /// Marks the log as flushed through the index of a received snapshot. The entries that the snapshot refers to
+    /// arrived with it and are already in segments.
     func markInstalled(_ file: SnapshotFile) {
         precondition(work.isInstalling, "no snapshot is being installed")
         flushed = max(flushed, file.index)

@@ -1,9 +1,9 @@
 import FlotillaConsensus
 
-/// Decides when a server compacts its segments, and which kind of compaction runs.
+/// Decides when a member compacts its segments, and which kind of compaction runs.
 ///
-/// A minor compaction deletes segments without live entries. A major compaction also rewrites segments that have few
-/// live entries.
+/// A minor compaction deletes the segments that have no live entries (entries that the state machine still needs). A
+/// major compaction also rewrites the segments that have few live entries.
 struct Compaction {
     private enum Cycle: Equatable {
         /// The number of compactions that have started since the last complete major compaction.
@@ -11,15 +11,17 @@ struct Compaction {
         case majorIsDue
     }
 
-    /// Whether some segments may have become obsolete.
+    /// Whether a compaction has been requested, because some segments may have become obsolete.
     private(set) var isDue = false
     private var cycle = Cycle.counting(0)
-    /// When a failed or unfinished compaction is repeated. Invariant: no major compaction starts during the pause.
+    /// The time at which a failed or unfinished compaction is retried. Invariant: no major compaction starts while this
+    /// time is set.
     @Indirect private(set) var pauseEnd: Instant?
-    /// How many compactions could not read a file since the last successful major compaction, and the last segment.
+    /// The number of compactions that failed to read a file since the last successful major compaction, and the segment
+    /// that caused the last failure.
     @Indirect private var readFailures: (count: Int, segment: UInt64?)?
 
-    /// The segment that the next compaction verifies first.
+    /// The segment that the last failed compaction could not read. The next compaction verifies this segment first.
     var suspectSegment: UInt64? { readFailures?.segment }
 
     private var wasMajor: Bool { cycle == .counting(0) }
@@ -28,15 +30,18 @@ struct Compaction {
 
     mutating func makeNextMajor() { cycle = .majorIsDue }
 
-    /// The count is not stored, so a node that restarts often would otherwise never reach a major compaction.
+    /// Requests a major compaction after a restart. The count of minor compactions is not persisted, so a node that
+    /// restarts often would otherwise never run a major compaction.
     mutating func requestAfterRestart() {
         request()
         makeNextMajor()
     }
 
-    /// - Parameter sparesEntries: whether the compaction must keep entries for readers. A major compaction is then
-    ///   followed by another major compaction.
-    /// - Returns: whether the compaction is major.
+    /// Records the start of a compaction, which must be due, and decides whether the compaction is major.
+    ///
+    /// - Parameter sparesEntries: Whether the compaction must keep extra entries for readers of the log or of older
+    ///   snapshots. A major compaction is then followed by another major compaction.
+    /// - Returns: Whether the compaction is major.
     mutating func begin(majorEvery interval: Int, sparesEntries: Bool) -> Bool {
         precondition(isDue, "a compaction begins that is not due")
         isDue = false
@@ -48,14 +53,16 @@ struct Compaction {
 
     mutating func recordSuccess() { if wasMajor { readFailures = nil } }
 
-    /// - Returns: the pause before the next attempt, which doubles from 1 to 256 seconds.
+    /// Records that a compaction could not read a file.
+    ///
+    /// - Returns: The delay before the next attempt, which doubles with each failure from 1 to 256 seconds.
     mutating func recordReadFailure(in segment: UInt64?) -> Duration {
         let count = readFailures?.count ?? 0
         readFailures = (count + 1, segment)
         return .seconds(1 << min(count, 8))
     }
 
-    /// Schedules another compaction of the same kind.
+    /// Schedules a retry of the last compaction at `end`. A major compaction is retried as a major compaction.
     mutating func pause(until end: Instant) {
         if wasMajor { makeNextMajor() }
         pauseEnd = end

@@ -2,22 +2,26 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Frees the disk space that servers do not need.
+/// Frees the disk space that members no longer need.
 ///
-/// Snapshots after a number of written bytes are not enough: deletions also make data obsolete, and a thousand servers
-/// cannot each keep as much log as a single server may. Each server therefore goes through rounds. A round ends after a
-/// time, or when the whole node has applied a number of bytes. If the server then uses much more disk space than its
-/// live data, the server takes a snapshot, drops the log from before the round, and rewrites its segments. All logs
-/// together thus hold little more than two rounds.
+/// Taking a snapshot after a fixed number of written bytes is not enough: deletions also make data obsolete, and a
+/// thousand members cannot each keep as much log as a single member may. Each member's disk usage is therefore checked
+/// at the end of a period called a *round*. A round ends after a time limit, or when the whole node has applied a
+/// certain number of bytes. If the member then uses much more disk space than its live data needs, it takes a snapshot,
+/// discards the log from before the round, and rewrites its segments. All logs together therefore hold little more than
+/// two rounds of entries.
 ///
-/// On a nearly full disk, rounds are short and servers tolerate less obsolete data.
+/// When the disk is nearly full, rounds are shorter and members tolerate less obsolete data.
 extension LogStore {
-    /// The maximum rate at which a node writes snapshots only to find out whether states have shrunk.
+    /// The maximum rate at which a node writes snapshots whose only purpose is to measure whether a member's state has
+    /// become smaller.
     private static var measuredBytesPerSecond: Int { 256 << 10 }
 
-    /// Begins or ends a round if that is due. Called once a second for each active server.
+    /// Checks a member's disk usage if its current observation period (`Reclaiming.Round`) has ended, reclaims space if
+    /// necessary, and starts the next period. Called once a second for each active member.
     ///
-    /// - Parameter fitsInReserve: returns whether the reserve of a tight disk can hold a rewrite of the server's data.
+    /// - Parameter fitsInReserve: Returns whether the reserved disk space can hold a rewrite of the member's data.
+    ///   Called only when disk space is low.
     package func checkDiskUse(of server: Server, fitsInReserve: () -> Bool) {
         let log = server.log
         if let round = log.reclaiming.round {
@@ -30,7 +34,8 @@ extension LogStore {
         guard log.storedBytes > log.policy.idleSlackBytes, mayReclaim(server) else { return }
         var percent = 75 + Int(host.nextRandom() % 26)
         if log.reclaiming.hasRecoveredSegments {
-            // A node that restarts often would never finish a full round. The live data is known only after the replay.
+            // Make the first round after a restart much shorter, or a node that restarts often would never finish a
+            // round. Wait for the log replay first, because the size of the live data is unknown until then.
             guard host.machineStatus(of: server).hasReplayedLog else { return }
             percent /= 25
         }
@@ -39,21 +44,23 @@ extension LogStore {
             Reclaiming.Round(index: applied, began: now, nodeBytes: host.disk.appliedBytes, percent: percent))
     }
 
-    /// Makes an idle server check its disk usage again, because the disk has become tight.
+    /// Makes an idle member check its disk usage again, because disk space has become low.
     ///
-    /// - Returns: whether the server had finished, so that the host must resume calling `checkDiskUse`.
+    /// - Returns: Whether the member had stopped checking, in which case the host must resume calling `checkDiskUse`.
     package func resumeReclaiming(of server: Server) -> Bool {
         guard server.log.reclaiming.finishedAt > .zero else { return false }
         server.log.reclaiming.resume()
         return true
     }
 
-    /// Takes a snapshot if necessary, drops the log through an index, and rewrites the segments.
+    /// Frees a member's disk space: takes a snapshot if necessary, discards the log through `index`, and rewrites the
+    /// segments.
     package func reclaim(_ server: Server, through index: LogIndex) {
         host.report(.reclaimStarted, of: server)
         limitTail(of: server, toAfter: index)
         server.log.compaction.makeNextMajor()
-        // The remaining steps follow when the snapshot is durable.
+        // If entries were applied since the last snapshot, take a snapshot first. The data is then released when that
+        // snapshot is durable.
         guard host.position(of: server).applied <= server.log.floorIndex else {
             return host.takeSnapshotSoon(of: server)
         }
@@ -79,7 +86,9 @@ extension LogStore {
             || disk.appliedBytes &- round.nodeBytes >= bytes / 100 * round.percent
     }
 
-    /// - Returns: whether nothing is left to do until the server applies more entries.
+    /// Reclaims disk space if the member stores much more than its live data at the end of `round`.
+    ///
+    /// - Returns: Whether no further check is needed until the member applies more entries.
     private func reclaimIfWasteful(_ server: Server, after round: Reclaiming.Round, fitsInReserve: () -> Bool) -> Bool {
         guard mayReclaim(server) else { return false }
         let log = server.log
@@ -89,10 +98,12 @@ extension LogStore {
         if host.disk.isTight, log.storedBytes > slack + live + live / 2 || host.machineStatus(of: server).hasShrunk {
             guard fitsInReserve() else { return false }
         } else if log.storedBytes <= slack + live * 2 + live / 4 {
-            // Even after a compaction, segments can be twice as large as their live entries.
+            // The disk usage is acceptable, because even compacted segments can be twice as large as their live
+            // entries. Continue only if a new snapshot is needed to measure the size of the live data.
             guard !isFromMachine, live > slack else { return isIdle }
             guard nextMeasurement <= now else { return false }
-            // The random delay gives each server its turn.
+            // Limit the rate of these snapshots. The random extra delay prevents the same member from always being
+            // first.
             let seconds = Int(clamping: log.snapshots.newestBytes) / Self.measuredBytesPerSecond
             nextMeasurement = now + .seconds(seconds) + .milliseconds(host.nextRandom() % 1_000)
         }

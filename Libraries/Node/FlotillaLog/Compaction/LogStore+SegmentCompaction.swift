@@ -21,13 +21,16 @@ extension LogStore {
             order.isThorough = true
             order.maxBytes = min(order.maxBytes, max(1, host.disk.reserveBytes / 4))
         }
-        // The job numbers its segments from the next number of the set in the order.
+        // Reserve numbers for the job's new segments. The result is unused because the job takes its first number from
+        // the copy of the segment set in `order`.
         _ = log.reserveSegmentNumbers()
         start(.compact(order), of: server, .compact)
     }
 
-    /// The set of segments changes before the files are deleted. A read that finds its segment deleted can therefore
-    /// look the entry up again.
+    /// Applies the result of a compaction, and starts deleting the obsolete segment files.
+    ///
+    /// The segment set is updated before the files are deleted, so a read that finds its file deleted can look up the
+    /// entry's new location.
     func compactionEnded(_ outcome: CompactionOutcome, for server: Server) {
         let log = server.log
         log.addCommitted(outcome.written)
@@ -38,13 +41,17 @@ extension LogStore {
         } else {
             log.compaction.recordSuccess()
         }
-        // The job has reached its size limit. The pause lets waiting flushes start.
+        // An unfinished compaction stopped at its size limit. Continue after a short pause, in which waiting flushes
+        // can start.
         if outcome.isUnfinished { repeatCompaction(of: log, after: .milliseconds(200)) }
         guard !outcome.needless.isEmpty else { return log.work.end(.compaction) }
         start(.removeSegments(outcome.needless), of: server, .removeSegments(outcome.needless, ending: .compaction))
     }
 
-    /// No data is lost, because the old segments stay. A damaged segment is repaired.
+    /// Handles a failed compaction. No data is lost, because the old segments still exist.
+    ///
+    /// Starts the repair of any corrupted file. Schedules a retry after a read error or a lack of disk space, and
+    /// terminates the node after any other I/O error.
     private func compactionFailed(_ failure: StorageError, for server: Server) {
         repair(server, after: failure)
         if failure.isOutOfSpace {
@@ -62,7 +69,7 @@ extension LogStore {
         retries.scheduleCompactions(by: now + pause)
     }
 
-    /// Makes a compaction due if its pause has ended.
+    /// Requests a retry of the member's paused compaction if the pause is over, and otherwise schedules another check.
     func resumeCompaction(of server: Server) {
         guard let end = server.log.compaction.pauseEnd else { return }
         if end <= now { server.log.compaction.resume() } else { retries.scheduleCompactions(by: end) }

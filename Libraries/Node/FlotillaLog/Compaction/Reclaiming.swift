@@ -1,26 +1,29 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// The progress of a server in reclaiming disk space. `LogStore+Reclaiming.swift` explains the procedure.
+/// A member's progress in reclaiming disk space. `LogStore+Reclaiming.swift` explains the procedure.
 package struct Reclaiming {
-    /// The period between two checks of a server's disk usage.
+    /// The period between two checks of a member's disk usage.
     struct Round {
-        /// The server's applied index when the round began.
+        /// The member's applied index when the round began.
         let index: LogIndex
         let began: Instant
         /// `DiskStatus.appliedBytes` when the round began.
         let nodeBytes: Int
-        /// The length as a percentage of a full round. Lengths vary, so that servers reclaim at different times.
+        /// The length of this round as a percentage of the maximum length. Lengths are random, so that members reclaim
+        /// space at different times.
         let percent: Int
     }
 
-    /// `nil` while there is nothing to reclaim.
+    /// The current period between two checks of the member's disk usage, or `nil` while there is nothing to reclaim.
     @Indirect private(set) var round: Round?
-    /// Whether the server had segments when the node started. Invariant: `false` once a round has begun.
+    /// Whether the member had segments when the node started. Becomes `false` when the first `Round` begins.
     private(set) var hasRecoveredSegments: Bool
-    /// The applied index at which the server had nothing more to reclaim.
+    /// The applied index at which the member last had no more disk space to reclaim. Checks resume when the member
+    /// applies later entries.
     private(set) var finishedAt = LogIndex.zero
-    /// The tail of the log begins after this index. Invariant: the index never decreases.
+    /// The index through which log compaction discards entries that a snapshot covers, instead of keeping them for
+    /// lagging followers. Invariant: the index never decreases.
     package private(set) var tailLimit = LogIndex.zero
 
     init(hasRecoveredSegments: Bool) { self.hasRecoveredSegments = hasRecoveredSegments }

@@ -2,32 +2,39 @@ import DequeModule
 import FlotillaStorage
 import FlotillaWire
 
-/// The full files of the write-ahead log that some server still needs, oldest first.
+/// The closed (full) files of the write-ahead log that some member still needs, oldest first.
 struct ClosedLogFiles {
-    /// Invariant: the sequence numbers increase.
+    /// The files, in ascending order of their sequence numbers.
     private(set) var files: Deque<WALFileContents> = []
-    /// The number of the last closed file, which may have been released.
+    /// The sequence number of the most recently closed file, even if that file has since been released.
     private var lastSequence: UInt64?
-    /// The file that all servers were last told to leave, since too many were waiting.
+    /// The sequence number of the file out of which all members were last asked to move their entries, because too many
+    /// closed files had accumulated.
     private var fileToEmpty: UInt64?
-    /// The lost servers whose last entries are being written into segments. The files with these entries stay.
+    /// The quarantined members whose remaining entries are being flushed to segments. WAL files that contain entries of
+    /// these members are not released.
     private var held: Set<ServerUID> = []
-    /// The flushes of held servers that found the disk full. Invariant: each of the servers is in `held`.
+    /// The final flushes that failed because the disk was full, and must be retried. Invariant: each of these members
+    /// is in `held`.
     private var failedFlushes: [(server: ServerUID, order: FlushOrder)] = []
 
-    /// How many servers have written into the last file that was closed.
+    /// The number of members that have entries in the most recently closed file.
     private(set) var writers = 0
 
     var count: Int { files.count }
-    /// Whether all servers were told to leave the oldest file.
+    /// Whether all members have already been asked to move their entries out of the oldest file.
     var isEmptyingOldest: Bool { files.first?.sequence == fileToEmpty }
 
-    /// The entries of a server in each file that has some, oldest first.
+    /// Returns the member's share (the summary of its entries) in each file that contains entries of the member, oldest
+    /// file first.
     func shares(of server: ServerUID) -> [(share: WALFileContents.Share, file: UInt64)] {
         files.compactMap { file in file.share(of: server).map { ($0, file.sequence) } }
     }
 
-    /// - Throws: `corrupt` if the file does not follow the previous file. The numbers come from the disk.
+    /// Adds a newly closed file.
+    ///
+    /// - Throws: `corrupt` if the file's sequence number is not higher than that of the previous file. This is an error
+    ///   and not a precondition, because the numbers are read from disk.
     mutating func append(_ file: WALFileContents) throws(StorageError) {
         if let lastSequence, file.sequence <= lastSequence {
             throw StorageError(.corrupt, "write-ahead log file \(file.sequence) was closed after file \(lastSequence)")
@@ -39,7 +46,8 @@ struct ClosedLogFiles {
 
     mutating func beginEmptyingOldest() { fileToEmpty = files.first?.sequence }
 
-    /// Keeps no file for entries that were truncated. The replacing entries may be waiting for the release of that file.
+    /// Records a truncation of a member's log, so that no WAL file is retained for the truncated entries. Otherwise the
+    /// entries that replace them could wait indefinitely for that file to be released.
     mutating func truncate(_ server: ServerUID, from index: LogIndex) {
         for file in files.indices {
             guard let place = files[file].place(of: server) else { continue }
@@ -47,9 +55,9 @@ struct ClosedLogFiles {
         }
     }
 
-    /// Removes the oldest files that no server needs.
+    /// Removes the oldest files as long as no member needs them.
     ///
-    /// - Returns: the number of the oldest file that is needed; `nil` if none was removed.
+    /// - Returns: The sequence number after that of the last removed file, or `nil` if no file was removed.
     mutating func removeReleasable(_ isReleasable: (WALFileContents.Share, _ file: UInt64) -> Bool) -> UInt64? {
         var oldest: UInt64?
         while let file = files.first?.sequence {
@@ -77,12 +85,12 @@ struct ClosedLogFiles {
 }
 
 extension WALFileContents {
-    /// The share of a server, if it has entries in the file.
+    /// Returns the summary of a member's entries in this file, or `nil` if the file has no entries of that member.
     func share(of uid: ServerUID) -> Share? { place(of: uid).map { shares[$0] } }
 
-    /// The position of a server's share in `shares`, if it has one.
+    /// Returns the position of a member's element in `shares`, or `nil` if the file has no entries of that member.
     fileprivate func place(of uid: ServerUID) -> Int? {
-        // The shares are sorted by server.
+        // Use binary search, because `shares` is sorted by member ID.
         var (low, high) = (0, shares.count)
         while low < high {
             let middle = (low + high) / 2

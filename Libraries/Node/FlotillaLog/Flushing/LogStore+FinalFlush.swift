@@ -2,13 +2,15 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Saves the entries of a server that is being quarantined. No other member may have those entries, and recovery
-/// ignores the WAL entries of a lost server. The WAL therefore keeps its files, and does not record the loss, until a
-/// final flush has succeeded.
+/// Saves the log entries of a member that is being quarantined, that is, put into the `lost` state.
+///
+/// The entries may exist on no other member, and recovery ignores the WAL entries of a lost member. The WAL therefore
+/// keeps its files, and does not record the member as lost, until a final flush to segments has succeeded.
 extension LogStore {
-    /// Closes a server and starts its final flush. The host must quarantine the server immediately afterwards.
+    /// Closes a member's log and starts a final flush of its remaining entries to segments. The host must quarantine
+    /// the member immediately afterwards.
     ///
-    /// - Returns: whether a flush has started. If so, the store appends the `serverLost` record after the flush.
+    /// - Returns: Whether a flush has started. If so, the store appends the `serverLost` record after the flush.
     package func startFinalFlush(of server: Server, because error: FlotillaError) -> Bool {
         precondition(!server.log.work.isWritingSegments, "the final flush must wait for the running job")
         close(server, because: error)
@@ -20,7 +22,7 @@ extension LogStore {
 
     func finalFlushEnded(_ order: FlushOrder, of uid: ServerUID, _ result: Result<StorageOutcome.Value, StorageError>) {
         guard closedFiles.isHeld(for: uid) else { return }
-        // An operator may have deleted the server during the flush.
+        // An operator may have deleted the member during the flush, in which case the result no longer matters.
         let exists = host.quarantinedServer(uid) != nil
         if case .failure(let error) = result, exists {
             guard error.isOutOfSpace else { return host.endNode(because: error) }

@@ -4,14 +4,16 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Writes entries from memory to segments.
+/// Flushes log entries from memory to segment files.
 ///
-/// A server with many entries in a WAL file is flushed as soon as that file is full, unless its next snapshot is near.
-/// In that case the server waits for the snapshot, and then writes only the entries that the snapshot needs.
+/// A member with many entries in a WAL file is flushed as soon as that file is full, unless the member will soon take a
+/// snapshot. In that case the member waits for the snapshot, and then writes only the entries that the snapshot refers
+/// to.
 extension LogStore {
     // MARK: When to flush
 
-    /// Flushes a server's entries in a WAL file if they are enough for a segment and no snapshot is near.
+    /// Flushes a member's entries through the end of its `share` of a WAL file, if the member has enough entries in
+    /// memory for a segment and will not take a snapshot soon.
     func flushIfLarge(_ share: WALFileContents.Share, of server: Server) {
         guard server.log.table.byteCount >= settings.flushBytes, !isSnapshotNear(server, writing: share.bytes) else {
             return
@@ -27,14 +29,15 @@ extension LogStore {
         if let share = closedFiles.shares(of: log.uid).last?.share { flushIfLarge(share, of: server) }
     }
 
-    /// Whether a server takes its next snapshot before too many WAL files wait for the server.
+    /// Whether a member is expected to take its next snapshot before its unflushed entries retain too many WAL files.
     ///
-    /// - Parameter bytes: how much the server is expected to write to each WAL file.
+    /// - Parameter bytes: The number of bytes that the member is expected to write to each WAL file.
     func isSnapshotNear(_ server: Server, writing bytes: Int) -> Bool {
         guard let distance = host.machineStatus(of: server).bytesToSnapshot, !host.disk.isWALAtLimit else {
             return false
         }
-        // Older files that only other servers need are emptied without a flush of this server.
+        // Do not count older files that only other members need, because those files can be released without flushing
+        // this member.
         let waiting = closedFiles.files.drop { file in
             file.share(of: server.log.uid).map { isReleasable($0, in: file.sequence) } ?? true
         }
@@ -43,8 +46,8 @@ extension LogStore {
         return overflows || distance <= expected
     }
 
-    /// Flushes the entries that a new snapshot needs, so that the other entries can leave memory. A few entries are
-    /// flushed only if the server is reclaiming disk space.
+    /// Flushes the entries that a new snapshot refers to, so that the other covered entries can be removed from memory.
+    /// If the member has few entries in memory, they are flushed only when the member is reclaiming disk space.
     func flushLiveEntries(of server: Server) {
         let log = server.log
         guard let floor = log.floor, floor.liveCount > 0 else { return }
@@ -56,13 +59,13 @@ extension LogStore {
 
     // MARK: The flush
 
-    /// Starts to write a server's durable entries through an index to segments. Does nothing while another job changes
-    /// the segments, or while a snapshot is being received.
+    /// Starts writing a member's durable entries through `index` to segments. Does nothing while another job is
+    /// changing the segments, or while a snapshot is being received.
     package func flush(_ server: Server, through index: LogIndex) {
         let (log, position) = (server.log, host.position(of: server))
         guard log.acceptsNewSegments, !position.isDeleted else { return }
         let first = max(log.flushed.next, log.table.firstIndex)
-        // The entry that deletes a cluster stays in the WAL, where recovery looks for it.
+        // Never flush the entry that deletes the cluster, because recovery looks for that entry in the WAL.
         let last = min(index, position.durable, log.table.lastIndex, position.clusterEnd?.previous ?? index)
         guard first <= last, log.table.contains(first) else { return }
         var order = FlushOrder([], number: log.reserveSegmentNumbers(), salt: host.nextRandom())
@@ -86,14 +89,17 @@ extension LogStore {
         return host.liveData(of: server).bytes < bytes / 8 || bytes / max(count, 1) >= 256 << 10
     }
 
-    /// Returns the snapshot that determines which compacted entries are needed, or `nil` if an older snapshot or a
-    /// transfer may need more entries.
+    /// Returns the snapshot that determines which compacted entries a flush may omit. Returns `nil` if the flush must
+    /// write all entries, because an older snapshot or a snapshot transfer may need them.
     private func snapshotForThinning(_ log: ServerLog) -> SnapshotFile? {
         guard let floor = log.floor, !log.isTransferring, log.snapshots.snapshots.first == floor else { return nil }
         return floor
     }
 
-    /// - Parameter snapshotError: why the flush could not read the snapshot, and therefore wrote all entries.
+    /// Records the segments that a flush has written, and releases the flushed entries from memory.
+    ///
+    /// - Parameter snapshotError: The error, if any, that prevented the flush from reading the snapshot. The flush then
+    ///   wrote all entries instead of only those that the snapshot refers to.
     func flushSucceeded(_ segments: [Segment], through last: LogIndex, snapshotError: StorageError?, for server: Server)
     {
         if let snapshotError {

@@ -4,12 +4,14 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Releases full WAL files, oldest first. A file can be released once no server needs its entries in that file.
+/// Releases full WAL files, oldest first. A file can be released once no member needs its entries in that file.
 ///
-/// Most entries move to segments. However, a segment for a few entries costs as much as a segment for thousands, so
-/// servers with few entries are not flushed. Their entries are *carried* instead, that is, appended to the WAL again.
+/// Most entries are flushed to segments. However, creating a segment for a few entries costs as much as creating a
+/// segment for thousands, so members with few entries are not flushed. Their entries are *carried* instead, that is,
+/// appended to the WAL again.
 extension LogStore {
-    /// Called when the WAL has filled files, or recovery has found full files.
+    /// Registers newly closed WAL files, and starts moving entries out of them. Called when the WAL has filled a file,
+    /// and when recovery has found full files.
     package func logFilesClosed(_ files: [WALFileContents]) {
         let files = files.map(withoutTruncatedEntries)
         do {
@@ -27,19 +29,20 @@ extension LogStore {
         enforceLogFileLimit()
     }
 
-    /// Empties and releases the oldest file if too many files wait, or if the WAL has reached its size limit.
+    /// Moves all entries out of the oldest closed WAL file if there are too many closed files or the WAL has reached
+    /// its size limit, and releases the files that are no longer needed.
     package func enforceLogFileLimit() {
         emptyOldestFile()
         releaseLogFiles()
     }
 
-    /// Releases the oldest files that no server needs.
+    /// Releases the oldest WAL files that no member needs any longer.
     package func releaseLogFiles() {
         guard let oldest = closedFiles.removeReleasable(isReleasable) else { return }
         host.append(.filesReleased(oldest: oldest))
     }
 
-    /// Whether a server no longer needs its entries in a file.
+    /// Whether the member that owns `share` no longer needs its entries in the WAL file with this sequence number.
     func isReleasable(_ share: WALFileContents.Share, in sequence: UInt64) -> Bool {
         guard let server = host.server(share.server) else {
             return host.quarantinedServer(share.server)?.mayComeBack != true
@@ -48,8 +51,9 @@ extension LogStore {
             || server.log.covered >= min(share.last, host.position(of: server).last)
     }
 
-    /// Removes truncated entries from the shares of a file that `ClosedLogFiles.truncate` has not seen: either recovery
-    /// read the file, or the WAL was closing the file during the truncation.
+    /// Returns the summary of a WAL file without the entries that members have since truncated.
+    /// `ClosedLogFiles.truncate` misses such entries if recovery read the file, or if the WAL was closing the file
+    /// during the truncation.
     private func withoutTruncatedEntries(_ file: WALFileContents) -> WALFileContents {
         var file = file
         for (place, share) in file.shares.enumerated() {
@@ -59,17 +63,19 @@ extension LogStore {
         return file
     }
 
-    // MARK: Many servers
+    // MARK: Nodes with many members
 
-    /// How many files may wait in addition to `logFilesBehind`. Creating the file is most of the cost of a small
-    /// segment, so each of many servers is flushed less often.
+    /// The number of closed WAL files that may be retained in addition to `logFilesBehind` when many members are
+    /// writing. The extra files let each member be flushed less often, which matters because creating the file is most
+    /// of the cost of a small segment.
     private var extraLogFiles: Int {
         min(settings.extraLogFiles, closedFiles.writers / settings.serversPerExtraLogFile)
     }
 
-    /// Flushes some of many servers for each full file, so that every server is flushed before the file must be
-    /// released. Flushing all servers together would need twice the memory, and would load the disk in bursts. A
-    /// recently flushed server is skipped.
+    /// On a node with many members, flushes a different subset of the members each time a WAL file is closed, so that
+    /// every member is flushed before the file must be released. Recently flushed members are skipped.
+    ///
+    /// Flushing all members at the same time would need twice the memory, and would load the disk in bursts.
     private func flushInTurns(_ file: WALFileContents) {
         guard extraLogFiles > 0, retries.writes == nil else { return }
         let period = settings.logFilesBehind + extraLogFiles
@@ -96,8 +102,10 @@ extension LogStore {
         for share in oldest.shares { moveEntries(of: share, outOf: oldest.sequence, budget: &budget) }
     }
 
-    /// Continues after a job of a server that may still have entries in the oldest file. The other servers are checked
-    /// only if another file has become the oldest, because there may be thousands of servers and as many flushes.
+    /// Continues moving entries out of the oldest WAL file after one of a member's jobs has finished.
+    ///
+    /// Only that member is checked, unless a different file has become the oldest. Checking all members after every job
+    /// would be too slow with thousands of members and flushes.
     func continueEmptyingOldestFile(with server: Server) {
         guard mustEmptyOldestFile, let oldest = closedFiles.files.first else { return }
         guard closedFiles.isEmptyingOldest else { return emptyOldestFile() }
@@ -106,7 +114,8 @@ extension LogStore {
         moveEntries(of: share, outOf: oldest.sequence, budget: &budget)
     }
 
-    /// Carries a server's entries if they are few or cannot be flushed, and flushes them otherwise.
+    /// Moves a member's entries out of a WAL file. Appends the entries to the WAL again if they are few or cannot be
+    /// flushed, and otherwise flushes them to segments.
     private func moveEntries(of share: WALFileContents.Share, outOf sequence: UInt64, budget: inout Int) {
         guard !isReleasable(share, in: sequence), let server = host.server(share.server),
             let newest = closedFiles.files.last?.sequence
@@ -121,10 +130,11 @@ extension LogStore {
         }
     }
 
-    // MARK: Carrying entries
+    // MARK: Appending entries to the WAL again
 
-    /// Carries the entries of the smallest servers immediately, if that adds at most 1% to a file. Otherwise a quiet
-    /// cluster, such as the catalogue, would keep the maximum number of files on disk.
+    /// Appends the entries of members with very little data to the WAL again as soon as their file is closed, if that
+    /// adds at most 1% to a WAL file. Otherwise a rarely written cluster, such as the catalogue, would keep the maximum
+    /// number of WAL files on disk.
     private func carrySmallShares(of file: WALFileContents) {
         let small = file.shares.filter { $0.bytes <= settings.carryBytes && !isReleasable($0, in: file.sequence) }
             .compactMap { host.server($0.server) }.filter { hasFewEntries($0.log) && canCarryEntries(of: $0) }
@@ -133,12 +143,14 @@ extension LogStore {
         for server in small { carryEntries(of: server, outOfFilesThrough: file.sequence) }
     }
 
-    /// Whether carrying is better than flushing.
+    /// Whether the log has so few entries in memory that appending them to the WAL again is better than flushing them.
+    /// Always `false` while a truncation still requires a new segment.
     private func hasFewEntries(_ log: ServerLog) -> Bool {
         log.table.byteCount <= settings.carryBytes && !log.hasUnwrittenTruncation
     }
 
-    /// Whether all entries that are in neither a segment nor a snapshot are in memory.
+    /// Whether the member's entries can be appended to the WAL again. Every entry that is in neither a segment nor a
+    /// snapshot must be in memory.
     private func canCarryEntries(of server: Server) -> Bool {
         server.log.table.firstIndex <= max(server.log.flushed, host.position(of: server).base).next
     }

@@ -4,7 +4,7 @@ package struct DiskStatus {
     let isWALAtLimit: Bool
     /// Whether the WAL can write nothing until it has a new file.
     let isWALBlocked: Bool
-    /// Whether so little disk space is free that servers must release all that they can.
+    /// Whether free disk space is so low that members must reclaim as much space as they can.
     let isTight: Bool
     /// The disk space that is reserved for snapshots and compactions.
     let reserveBytes: Int

@@ -1,7 +1,8 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// Something that has happened to a server's log. The host updates metrics, logs the event, or answers clients.
+/// An event in a member's log storage. The `LogHost` reacts by updating metrics, writing a log message or responding to
+/// clients.
 package enum LogEvent {
     case flushed(segments: Int)
     case compacted(removed: Int, written: Int)
@@ -10,24 +11,26 @@ package enum LogEvent {
     case reclaimStarted
     /// A flush or a compaction could not read a file.
     case readFailed(reason: String)
-    /// The log from an index on is no longer kept for the slowest readers, which include these members.
+    /// The log entries from this index on are no longer retained for the slowest readers. `members` lists the affected
+    /// members that were receiving a snapshot.
     case readersDropped(from: LogIndex, members: [ServerUID])
 
     case repairStarted(segment: UInt64)
     case repairFinished(entries: Int)
-    /// No member has an entry that is damaged or missing here. If the server needs a replacement, a snapshot of its
-    /// own cannot make the entry unnecessary.
+    /// A repair was abandoned, because no other member has the corrupted or missing entry at this index.
+    /// `needsReplacement` is `true` if a new local snapshot cannot make the entry obsolete, so that this member must be
+    /// replaced.
     case repairAbandoned(LogIndex, isDamaged: Bool, needsReplacement: Bool)
 
-    /// A snapshot or checkpoint of this server is durable.
+    /// A snapshot or checkpoint that this member wrote has become durable.
     case snapshotWritten(SnapshotFile)
-    /// The state machine could not encode its state, or the disk is full.
+    /// A snapshot could not be written, because the state machine could not encode its state or the disk is full.
     case snapshotFailed(at: LogIndex, StorageError)
 
     case incomingSnapshot(TransferEvent)
 }
 
-/// The progress of a snapshot that a server receives.
+/// An event in the transfer of a snapshot that a member is receiving.
 package enum TransferEvent {
     case started(SnapshotName, replacing: SnapshotName?)
     case chunkWritten(next: SnapshotPosition)
@@ -37,11 +40,11 @@ package enum TransferEvent {
     case failed(TransferFailure)
 }
 
-/// Why an incoming snapshot is not installed.
+/// The reason why an incoming snapshot was not installed.
 package enum TransferFailure {
     /// The transfer has stalled, or the snapshot is no longer available or needed.
     case abandoned
     case notWritten(SnapshotName, StorageError)
-    /// The server is being stopped or removed.
+    /// The member is being stopped or removed.
     case cancelled(FlotillaError)
 }

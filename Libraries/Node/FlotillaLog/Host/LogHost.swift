@@ -2,17 +2,19 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// A server that has a log.
+/// The object that represents a member and owns the member's `ServerLog`.
 package protocol LogOwner: AnyObject {
     var log: ServerLog { get }
 
-    /// Called during every change of the log. The function must not read the log.
+    /// Notifies the owner of a change to its log. The implementation must not read the log, because the change is still
+    /// in progress.
     func logChanged()
 }
 
-/// Everything that a `LogStore` needs from the rest of the node. The host is the kernel, or a fake in tests.
+/// The services that a `LogStore` needs from the rest of the node. The node's `Kernel` implements them, and tests use a
+/// fake.
 ///
-/// All calls are synchronous. `step` and `report` may call the store again.
+/// All calls are synchronous. `step` and `report` may call back into the store.
 package protocol LogHost {
     associatedtype Server: LogOwner
 
@@ -20,21 +22,22 @@ package protocol LogHost {
 
     var now: Instant { get }
     var disk: DiskStatus { get }
-    /// Returns the next number of the node's generator, so that a simulation can be repeated.
+    /// Returns the next number from the node's seeded random generator, so that simulations are reproducible.
     func nextRandom() -> UInt64
-    /// Returns a running or stopped server.
+    /// Returns the running or stopped member with this ID, or `nil` if the node has no such member.
     func server(_ uid: ServerUID) -> Server?
     func quarantinedServer(_ uid: ServerUID) -> LostServer?
 
-    // MARK: Facts about a server
+    // MARK: Facts about a member
 
     func position(of server: Server) -> LogPosition
     func machineStatus(of server: Server) -> MachineStatus
-    /// Returns how many stored bytes a server needs, according to its state machine or else to its last snapshot.
+    /// Returns the number of stored bytes that a member still needs. The state machine supplies the number if it can
+    /// (`isFromMachine`). Otherwise the number is estimated from the last snapshot.
     func liveData(of server: Server) -> (bytes: Int, isFromMachine: Bool)
-    /// Returns the other members of a server's cluster, and whether their nodes are up.
+    /// Returns the other members of the cluster to which `server` belongs, and whether their nodes are up.
     func members(of server: Server) -> [(uid: ServerUID, isUp: Bool)]
-    /// Returns how far another member's log is known to match a server's log, and whether that member is running.
+    /// Returns the match index that `server` has recorded for the member `uid`, and whether that member is running.
     func follower(_ uid: ServerUID, of server: Server) -> (match: LogIndex, isUp: Bool)?
 
     // MARK: Actions
@@ -44,16 +47,16 @@ package protocol LogHost {
     /// Appends a record to the WAL.
     func append(_ record: WALRecord)
     func send(_ message: LogMessage, from server: Server)
-    /// Passes an event to a server's consensus.
+    /// Passes an event to the member's `RaftServer`.
     func step(_ server: Server, _ event: Event)
-    /// Puts the entries that a server has just appended into its memory table and the WAL.
+    /// Moves the entries that a member has just appended into its memory table and the WAL.
     func sealBatch(of server: Server)
     /// Removes the entries through `ServerLog.lastReleasableEntry` from memory.
     func releaseMemory(of server: Server)
-    /// Makes the host check a server for work at the end of the turn.
+    /// Makes the host check a member for pending work at the end of the current iteration of its event loop.
     func wake(_ server: Server)
     func takeSnapshotSoon(of server: Server)
     func report(_ event: LogEvent, of server: Server)
-    /// Ends the node, because its disk is unreliable.
+    /// Terminates the node after a storage error that shows that its disk is unreliable.
     func endNode(because error: StorageError)
 }

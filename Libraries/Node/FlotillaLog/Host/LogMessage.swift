@@ -1,11 +1,12 @@
 import FlotillaWire
 
-/// A message from a server's log to another member.
+/// A message that the `LogStore` sends to another member for a snapshot transfer or a repair.
 package enum LogMessage {
-    /// Offers a snapshot in the server's current term.
+    /// Offers a snapshot to a member. The host adds the sender's current term.
     case offer(SnapshotName, to: ServerUID)
     case chunkRequest(SnapshotRequest)
-    /// The host queues the chunk until the connection can accept it, and then calls `LogStore.confirmSending`.
+    /// A chunk of a snapshot. The host queues the chunk until the connection can accept it, and then calls
+    /// `LogStore.confirmSending`.
     case chunk(SnapshotPart, to: NodeID)
     case entriesRequest(EntriesRequest)
 }
@@ -14,7 +15,7 @@ package enum LogMessage {
 package struct ChunkConnection {
     let node: NodeID
     let pings: PingExchange
-    /// Whether the node is up and accepts chunks that it has not requested yet.
+    /// Whether the receiving node is up and accepts snapshot chunks that it has not requested yet.
     let acceptsEarlyChunks: Bool
 
     package init(node: NodeID, pings: PingExchange, acceptsEarlyChunks: Bool) {

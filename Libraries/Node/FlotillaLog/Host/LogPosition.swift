@@ -1,7 +1,8 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// The progress of a server's consensus and state machine. A call of `LogHost.step` makes the value outdated.
+/// A copy of a member's Raft log indexes, terms and applied index. The copy is outdated after any call to
+/// `LogHost.step`.
 package struct LogPosition {
     let terms: LogTerms
     let epoch: LogEpoch
@@ -9,15 +10,16 @@ package struct LogPosition {
     let durableTerm: Term
     let committed: LogIndex
     let applied: LogIndex
-    /// The entry that deletes the cluster, if the log contains such an entry.
+    /// The index of the entry that deletes the cluster, if the log contains such an entry.
     let clusterEnd: LogIndex?
     let isLeader: Bool
-    /// Whether the server has been removed from the node, or replaced by another object.
+    /// Whether the member has been removed from the node, or its object was replaced when the member was stopped or
+    /// started.
     let isDeleted: Bool
-    /// A small number that no other server on the node has.
+    /// A small number that identifies the member uniquely on this node.
     let slot: Int
 
-    /// The index after which the Raft log begins.
+    /// The last compacted index, after which the Raft log begins.
     var base: LogIndex { terms.baseIndex }
     var last: LogIndex { terms.lastIndex }
 

@@ -1,11 +1,11 @@
-/// What the log needs to know about a server's state machine.
+/// The facts about a member's state machine that the `LogStore` needs.
 package struct MachineStatus {
     /// Whether the state machine is loaded, has not halted, and can be expected to encode its state.
     let canSnapshot: Bool
-    /// How many more bytes the server applies before its next snapshot; `nil` if no snapshot can be expected.
+    /// The number of bytes that the member will apply before its next snapshot, or `nil` if no snapshot is expected.
     let bytesToSnapshot: Int?
     let isRestoring: Bool
-    /// Whether an operator has stopped the server.
+    /// Whether an operator has stopped the member.
     let isStopped: Bool
     /// Whether the state machine has applied all entries that it had applied before the last restart.
     let hasReplayedLog: Bool

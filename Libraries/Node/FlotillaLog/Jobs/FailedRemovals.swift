@@ -1,6 +1,6 @@
 import FlotillaStorage
 
-/// Files of a server that are no longer needed.
+/// Segments and snapshots of a member that are no longer needed and can be deleted.
 struct ObsoleteFiles {
     var segments: [UInt64] = []
     var snapshots: [SnapshotFile] = []
@@ -8,7 +8,8 @@ struct ObsoleteFiles {
 
 /// The files that could not be deleted because the disk was full. Some file systems need disk space to delete a file.
 struct FailedRemovals {
-    /// Invariant: contains no checkpoint, because a restarted server may write a checkpoint of the same name again.
+    /// The files whose deletion must be retried. Invariant: contains no checkpoint, because a restarted member may
+    /// write a new checkpoint with the same name.
     @Indirect private var files: ObsoleteFiles?
 
     var isEmpty: Bool { files == nil }

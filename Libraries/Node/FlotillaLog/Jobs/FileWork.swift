@@ -1,26 +1,28 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// The jobs that are changing a server's files.
+/// Tracks the background jobs that are changing a member's files.
 ///
 /// Invariant: at most one job changes the segments, and at most one job writes a snapshot. `commit` and `install` do
-/// both. The end of a job starts the jobs that had to wait.
+/// both. Jobs that had to wait are started when the running job finishes.
 package struct FileWork {
     enum SegmentJob {
         case flush
-        /// Lasts until the obsolete segments are deleted.
+        /// A compaction of segments. The job includes the deletion of the obsolete segments.
         case compaction
-        /// Examines or rewrites a segment. A rewrite lasts until the replaced segment is deleted.
+        /// The examination or rewriting of a corrupted segment. A rewrite includes the deletion of the replaced
+        /// segment.
         case repair
-        /// Gives the files of a received snapshot their final names. Success leads to `install`.
+        /// The renaming of a received snapshot's files to their final names. If the job succeeds, `install` follows.
         case commit
-        /// A received snapshot is durable, but the state machine and the Raft log do not start from it yet.
+        /// The installation of a received snapshot, which is durable but has not yet replaced the state machine's state
+        /// and the Raft log.
         case install
     }
 
     private(set) var segmentJob: SegmentJob?
     private var isWritingOwnSnapshot = false
-    /// The snapshot that the segment job reads. Invariant: `nil` without a segment job.
+    /// The snapshot that the running `segmentJob` reads. Invariant: `nil` if `segmentJob` is `nil`.
     @Indirect private(set) var snapshotInUse: SnapshotFile?
     /// The lowest index at which the log was truncated since the last segment job began.
     private(set) var truncatedFrom: LogIndex?

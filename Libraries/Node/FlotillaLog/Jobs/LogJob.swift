@@ -1,16 +1,17 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// What a `LogStore` must remember about a background job. The host keeps the value until the job ends.
+/// The context that a `LogStore` needs to handle the result of a background job. The host stores the value until the
+/// job finishes.
 package struct LogJob {
     enum Purpose {
         case flush(FlushOrder, through: LogIndex)
         case snapshot(at: LogIndex)
         case compact
         case repair
-        /// The last step of a compaction or a repair.
+        /// Deletes replaced segments, as the last step of a compaction or a repair.
         case removeSegments([UInt64], ending: FileWork.SegmentJob)
-        /// A removal for which no other job waits.
+        /// Deletes obsolete files without blocking any other job.
         case removeFiles(ObsoleteFiles)
         case verifySnapshot
         case readChunk(SnapshotRequest, for: NodeID, from: SegmentSet)
@@ -26,7 +27,7 @@ package struct LogJob {
     /// Whether the job writes a second copy of data before the first copy is removed.
     package var rewritesData: Bool { if case .compact = purpose { true } else { writesSnapshot } }
 
-    /// Whether the server must not be stopped before the job has ended.
+    /// Whether stopping the member must wait until this job has finished.
     package var blocksStopping: Bool {
         switch purpose {
         case .commit, .writeChunk, .repair: true

@@ -2,17 +2,17 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Starts background jobs, and passes each result to the activity that started the job.
+/// Starts background jobs, and dispatches their results.
 ///
-/// A job that lacks disk space is retried later. If a write fails for another reason, the node ends, as it does when
-/// a write to the WAL fails. An unreadable file affects only its server.
+/// A job that runs out of disk space is retried later. If a write fails for any other reason, the node terminates, as
+/// it does when a write to the WAL fails. An unreadable file affects only the member that owns the file.
 extension LogStore {
     func start(_ work: StorageJob.Work, of server: Server, _ purpose: LogJob.Purpose) {
         host.start(work, for: server.log.uid, as: LogJob(purpose: purpose))
     }
 
-    /// Handles the result of a job. The job's server may have been stopped or removed in the meantime. The host
-    /// never reuses the UID of a removed server.
+    /// Handles the result of a background job. The job's member may have been stopped or removed in the meantime. The
+    /// host never reuses the ID of a removed member.
     package func jobEnded(_ job: LogJob, of uid: ServerUID, _ result: Result<StorageOutcome.Value, StorageError>) {
         guard let server = host.server(uid) else {
             if case .flush(let order, _) = job.purpose { finalFlushEnded(order, of: uid, result) }
@@ -26,15 +26,16 @@ extension LogStore {
         host.wake(server)
     }
 
-    /// Starts the work that had to wait for another job or for a transfer, most urgent first. Each step does nothing if
-    /// it is not due or must still wait.
+    /// Starts the work that was waiting for another job or for a snapshot transfer, most urgent first. Each step does
+    /// nothing if its work is not due or is still blocked.
     package func startWaitingJobs(of server: Server) {
         guard !host.position(of: server).isDeleted else { return }
         removeObsoleteSnapshots(of: server)
         commitIncomingSnapshot(of: server)
         resumeRepair(of: server)
         releaseLogFiles()
-        // A flush that found the disk full would be repeated without a pause.
+        // Start no flush while a retry after a full disk is pending. Otherwise a failed flush would be repeated in a
+        // tight loop.
         if retries.writes == nil {
             startWaitingFlush(of: server)
             continueEmptyingOldestFile(with: server)

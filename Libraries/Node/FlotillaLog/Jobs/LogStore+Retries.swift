@@ -3,9 +3,9 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Retries failed compactions, and the jobs that found the disk full.
+/// Retries failed compactions, and jobs that failed because the disk was full.
 extension LogStore {
-    /// Called periodically with all running and stopped servers.
+    /// Retries the failed jobs whose delay has elapsed. Called periodically with all running and stopped members.
     package func retryFailedJobs(of servers: some Sequence<Server>) {
         if retries.beginCompactions(at: now) {
             for server in servers {
@@ -27,7 +27,8 @@ extension LogStore {
         }
     }
 
-    /// Frees disk space. The removal may have waited for a flush that failed, or a restart may have interrupted it.
+    /// Deletes obsolete snapshots and starts any pending compaction, to free disk space. That cleanup may have been
+    /// waiting for a flush that failed, or a restart may have interrupted it.
     private func removeObsoleteFiles(of server: Server) {
         if server.log.snapshots.snapshots.count > 1 { removeObsoleteSnapshots(of: server) }
         compactSegmentsIfDue(of: server)

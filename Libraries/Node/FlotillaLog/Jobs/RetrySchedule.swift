@@ -1,20 +1,22 @@
 import FlotillaConsensus
 
-/// When a node retries its failed jobs. All servers share the two times, so that waiting costs nothing for each server.
+/// The times at which a node retries its failed jobs. All members share the same two deadlines, so no per-member timers
+/// are needed.
 struct RetrySchedule {
-    /// When to retry the writes that found the disk full.
+    /// The time at which to retry the writes that failed because the disk was full.
     private(set) var writes: Instant?
-    /// Invariant: not later than the end of any server's compaction pause.
+    /// The time at which to check for compactions to retry. Invariant: not later than any member's
+    /// `Compaction.pauseEnd`.
     private var compactions: Instant?
 
     mutating func writeFailed(at now: Instant) { writes = now + .seconds(1) }
 
     mutating func scheduleCompactions(by time: Instant) { compactions = min(compactions ?? time, time) }
 
-    /// Returns whether the writes are due, and clears their time if so.
+    /// Returns whether it is time to retry the failed writes, and clears that deadline if so.
     mutating func beginWrites(at now: Instant) -> Bool { Self.clear(&writes, ifDueAt: now) }
 
-    /// Returns whether the compactions are due, and clears their time if so.
+    /// Returns whether it is time to retry the paused compactions, and clears that deadline if so.
     mutating func beginCompactions(at now: Instant) -> Bool { Self.clear(&compactions, ifDueAt: now) }
 
     private static func clear(_ time: inout Instant?, ifDueAt now: Instant) -> Bool {

@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The clients, such as archivers, that read a server's log or snapshots.
+/// Tracks the clients, such as archivers, that are reading a member's log or snapshots.
 package struct ClientReaders {
     /// Identifies a client's connection.
     package typealias Client = UInt64
@@ -19,13 +19,15 @@ package struct ClientReaders {
         var activeAt: Instant
     }
 
-    /// How long the log is kept for a client that requests nothing. The time outlasts the restart of an archiver.
+    /// How long log entries are retained for a client that has stopped sending requests. The time is long enough for an
+    /// archiver to restart.
     private static let logTimeout = Duration.seconds(120)
-    /// How long a snapshot is kept for a client that requests nothing.
+    /// How long a snapshot is retained for a client that has stopped sending requests.
     private static let snapshotTimeout = Duration.seconds(30)
     private static let cursorsMax = 8
 
-    /// The most recent request is last. Invariant: at most one cursor for each client, and `cursorsMax` in total.
+    /// The clients' read positions in the log, with the most recently used position last. Invariant: at most one cursor
+    /// for each client, and at most `cursorsMax` in total.
     private var cursors: [LogCursor] = []
     private var snapshots: [Client: OpenSnapshot] = [:]
 
@@ -37,7 +39,8 @@ package struct ClientReaders {
     }
 
     mutating func moveCursor(of client: Client, to index: LogIndex, at now: Instant, isConnected: (Client) -> Bool) {
-        // An archiver that has reconnected continues where its previous connection ended.
+        // Also remove a disconnected client's cursor at the same index, because an archiver that reconnects continues
+        // where its previous connection stopped.
         cursors.removeAll { $0.client == client || $0.next == index && !isConnected($0.client) }
         cursors.append(LogCursor(client: client, next: index, requestedAt: now))
         if cursors.count > Self.cursorsMax { cursors.removeFirst() }
@@ -53,12 +56,15 @@ package struct ClientReaders {
 
     func isReading(_ client: Client) -> Bool { snapshots[client] != nil }
 
-    /// Returns the snapshot whose flush a client was told to wait for.
+    /// Returns the snapshot that a client is waiting to read once the snapshot's entries have been flushed, if any.
     func fileAwaited(by client: Client) -> SnapshotFile? {
         snapshots[client].flatMap { $0.awaitsFlush ? $0.file : nil }
     }
 
-    /// - Parameter isWaiting: returns whether a chunk is being read for a client.
+    /// Returns the clients that were reading a snapshot but have disconnected or timed out.
+    ///
+    /// - Parameter isWaiting: Returns whether a chunk is being read from disk for a client. Such a client does not time
+    ///   out.
     func expiredReaders(at now: Instant, isConnected: (Client) -> Bool, isWaiting: (Client) -> Bool) -> [Client] {
         snapshots.compactMap { client, snapshot in
             let isIdle = snapshot.activeAt + Self.snapshotTimeout <= now && !isWaiting(client)

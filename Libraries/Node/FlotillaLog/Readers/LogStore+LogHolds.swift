@@ -2,8 +2,8 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Keeps more of the Raft log than its tail for readers: archivers, and members that receive a snapshot and continue
-/// after that snapshot. The amount is limited, because a reader may stay slower than its cluster indefinitely.
+/// Delays log compaction for readers: archivers, and members that are receiving a snapshot and will need the entries
+/// after it. The amount of retained log is limited, because a reader may remain slower than its cluster indefinitely.
 extension LogStore {
     /// Keeps the entries from an index on for a client, if the log still contains those entries.
     package func holdLog(
@@ -14,8 +14,8 @@ extension LogStore {
         server.log.clients.moveCursor(of: client, to: index, at: now, isConnected: isConnected)
     }
 
-    /// Drops the entries that readers have read. If all servers together hold too much, the servers that hold the most
-    /// drop their slowest readers. Called once a second.
+    /// Compacts the retained entries that readers no longer need. If all members together retain too much log, the
+    /// members that retain the most stop waiting for their slowest readers. Called once a second.
     package func checkLogHolds() {
         let holding = holdingServers.filter { !host.position(of: $0).isDeleted }
         holdingServers = []
@@ -35,14 +35,15 @@ extension LogStore {
         }
     }
 
-    /// Returns the last entry that no reader needs, or `nil` if the log can serve no reader.
+    /// Returns the index before the first entry that any reader still needs. Returns `nil` if there are no readers, or
+    /// if all of them need entries that are already compacted.
     func lastUnheldIndex(of server: Server) -> LogIndex? {
         let base = host.position(of: server).base
         let clients = server.log.clients.nextIndexes(at: now).map(\.previous)
         return (clients + receivingMembers(of: server).map(\.reached)).filter { $0 >= base }.min()
     }
 
-    /// Makes `checkLogHolds` visit a server whose log would be shorter without readers.
+    /// Registers a member that retains extra log entries for readers, so that `checkLogHolds` checks the member.
     func trackHold(of server: Server) {
         guard !server.log.isHeldForReaders else { return }
         server.log.isHeldForReaders = true
@@ -55,7 +56,8 @@ extension LogStore {
         }
     }
 
-    /// Returns how much a server holds for readers beyond its own allowance, which is the size of its live data.
+    /// Returns the number of log bytes that a member retains for readers beyond its allowance. The allowance is the
+    /// size of the member's live data plus `StoragePolicy.slackBytes`.
     private func excessBytes(heldBy server: Server) -> Int {
         let log = server.log
         let (base, end) = (host.position(of: server).base, lastIndexBeforeTail(of: log))
@@ -63,7 +65,8 @@ extension LogStore {
         return max(0, held - host.liveData(of: server).bytes - log.policy.slackBytes)
     }
 
-    /// A dropped member is offered the newest snapshot. A dropped archiver finds a gap, and reads a snapshot.
+    /// Stops retaining log entries for the slowest readers. An affected member is then offered the newest snapshot. An
+    /// affected archiver finds a gap in the log, and reads a snapshot instead.
     private func dropSlowestReaders(of server: Server) {
         guard let slowest = lastUnheldIndex(of: server) else { return }
         let members = receivingMembers(of: server).filter { $0.reached <= slowest }.map(\.uid)

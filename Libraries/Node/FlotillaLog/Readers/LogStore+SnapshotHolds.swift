@@ -6,26 +6,29 @@ import NIOCore
 /// Whether a client can read a snapshot.
 package enum SnapshotAvailability {
     case ready(SnapshotFile)
-    /// The snapshot's live entries are being flushed. The client must ask again.
+    /// The log entries that the snapshot refers to are still being flushed to segments. The client must retry.
     case flushing(SnapshotFile)
     case gone
 }
 
-/// Keeps snapshots and their live entries for the clients that are reading them. The host reads the chunks.
+/// Retains snapshots, and the log entries that they refer to, while clients are reading them. The `LogHost` performs
+/// the actual reads.
 extension LogStore {
-    /// Called for each chunk that a client requests.
+    /// Protects a snapshot from deletion while a client reads it, and returns whether it can be read now. Called for
+    /// each chunk that a client requests.
     ///
-    /// - Parameter name: `nil` for the newest snapshot.
+    /// - Parameter name: The requested snapshot, or `nil` for the newest snapshot.
     package func holdSnapshot(
         _ name: SnapshotName?, of server: Server, for client: ClientReaders.Client
     ) -> SnapshotAvailability {
         let log = server.log
-        // A client gets the snapshot that it has waited for, because newer snapshots may come faster than flushes end.
+        // Prefer the snapshot that the client has been waiting for. If snapshots are taken faster than they are
+        // flushed, the newest snapshot is never ready.
         let awaited = log.clients.fileAwaited(by: client)
         let chosen: SnapshotFile? = if let name { log.snapshot(name) } else { awaited ?? log.floor }
         guard let file = chosen else { return .gone }
         let needsFlush = log.needsFlush(toSend: file)
-        // Nothing is kept for a client that only asks which snapshot is the newest.
+        // Do not retain the snapshot for a client that only asks which snapshot is the newest.
         if name != nil || needsFlush || awaited != nil {
             log.clients.beginRead(of: file, by: client, awaitsFlush: needsFlush, at: now)
         }
@@ -34,19 +37,21 @@ extension LogStore {
         return .flushing(file)
     }
 
-    /// Called for each chunk that is sent to a client. The last chunk ends the hold.
+    /// Records that a snapshot chunk was sent to a client. After the last chunk, the snapshot is no longer retained for
+    /// that client.
     package func chunkDelivered(_ chunk: SnapshotRead, of server: Server, to client: ClientReaders.Client) {
         if server.log.clients.isReading(client), isLast(chunk, in: server.log) {
             endSnapshotHold(of: server, for: client)
         } else {
-            // The read may have taken longer than the client's timeout.
+            // Restart the client's timeout, because reading the chunk from disk may have taken longer than the timeout.
             server.log.clients.renewRead(by: client, at: now)
         }
     }
 
-    /// Ends the holds of clients that have stopped reading. Called periodically.
+    /// Stops retaining snapshots for clients that have disconnected or stopped reading. Called periodically.
     ///
-    /// - Parameter isWaiting: returns whether a chunk is being read for a client.
+    /// - Parameter isWaiting: Returns whether a chunk is being read from disk for a client. Such a client does not time
+    ///   out.
     package func expireSnapshotHolds(
         of server: Server, isConnected: (ClientReaders.Client) -> Bool, isWaiting: (ClientReaders.Client) -> Bool
     ) {

@@ -9,20 +9,22 @@ extension LogStore {
     func continueRepair(of server: Server) {
         let (log, position) = (server.log, host.position(of: server))
         guard let repair = log.repair, repair.phase == .fetching else { return }
-        // The server of a deleted cluster can be deleted now. There may be no member left to ask.
+        // If the cluster's deletion is committed, let the host delete this member now. The repair may never finish,
+        // because the other members may already be deleted.
         if let end = position.clusterEnd, end <= position.committed { host.wake(server) }
         guard let next = repair.outstanding.first else { return write(repair, of: server) }
         let candidates = host.members(of: server).filter {
             $0.uid != log.uid && !repair.lackingMembers.contains($0.uid)
         }
         let reachable = candidates.filter(\.isUp).map(\.uid)
-        // A member that did not reply in time is asked last.
+        // Prefer a different member to the previously asked member, which did not reply in time.
         if let member = reachable.first(where: { $0 != repair.askedMember }) ?? reachable.first {
             log.repair?.ask(member, at: now)
             let indexes = Array(repair.outstanding.prefix(EntriesRequest.maxCount))
             host.send(.entriesRequest(EntriesRequest(address: log.address(of: member), indexes: indexes)), from: server)
         } else if !repair.lackingMembers.isEmpty, repair.canPostponeNext {
-            // The repair waits for an unreachable member only with entries that no other member has.
+            // The reachable members lack this entry, so skip it and fetch the remaining entries. The repair should wait
+            // for an unreachable member only for entries that no reachable member has.
             log.repair?.postponeNext()
             continueRepair(of: server)
         } else if candidates.isEmpty {
@@ -32,11 +34,13 @@ extension LogStore {
         }
     }
 
-    /// Handles a member's reply, which is empty if the member lacks the first entry. An invalid reply counts as empty.
+    /// Handles another member's reply to a request for repair entries. The reply is empty if that member lacks the
+    /// first requested entry. An invalid reply is treated as empty.
     package func receive(_ reply: EntriesReply, for server: Server) {
         let sender = reply.address.sender
         guard let repair = server.log.repair, repair.outstanding.first == reply.first else { return }
-        // On a slow link, entries may arrive after the next member was asked.
+        // Also accept entries from a member that was asked earlier. On a slow connection, its reply may arrive after
+        // the next member has been asked.
         let isLate = reply.entries.readableBytes > 0 && host.members(of: server).contains { $0.uid == sender }
         guard repair.askedMember == sender || isLate else { return }
         let count = verifiedCount(
@@ -68,7 +72,8 @@ extension LogStore {
         }
     }
 
-    /// Repeats unanswered requests, and writes the repairs that had to wait. Called periodically.
+    /// Retries repair requests that have timed out, and writes the repairs that were waiting for another job. Called
+    /// periodically.
     package func checkRepairs() {
         for server in repairingServers {
             guard let repair = server.log.repair, repair.phase == .fetching else { continue }

@@ -9,9 +9,10 @@ import FlotillaWire
 extension LogStore {
     // MARK: Examining
 
-    /// Starts to repair the segment, or to replace the snapshot, that an error names.
+    /// Starts repairing the segment, or replacing the snapshot, that `error` reports as corrupted or unreadable.
     ///
-    /// - Returns: `false` if the error names no file of the server, or if no other member exists to repair a segment.
+    /// - Returns: `false` if the error refers to no file of this member, or if the file is a segment and the cluster
+    ///   has no other member from which to fetch its entries.
     @discardableResult
     package func repair(_ server: Server, after error: StorageError) -> Bool {
         guard let name = damagedFile(of: server.log, error) else { return false }
@@ -34,11 +35,13 @@ extension LogStore {
         let (log, position) = (server.log, host.position(of: server))
         guard !host.members(of: server).isEmpty else { return false }
         guard mayStartRepair(of: log) else {
-            // A running repair of the same segment continues. A new repair would forget which members were asked.
+            // Queue the repair, unless the same segment is already being repaired. Restarting that repair would lose
+            // track of which members have been asked.
             if log.repair?.target?.segment != target.segment { log.repairBacklog.setWaiting(target) }
             return true
         }
-        // Uncommitted entries may still be truncated. Reads of those entries are retried.
+        // Do not repair a segment with uncommitted entries, which may still be truncated. A retried read triggers the
+        // repair again later.
         guard let slice = log.segments.slice(of: target.segment), slice.range.upperBound <= position.committed else {
             return true
         }
@@ -50,14 +53,15 @@ extension LogStore {
         return true
     }
 
-    /// Starts to fetch the entries that the snapshot needs and whose segments are gone.
+    /// Starts fetching from other members the entries that the snapshot refers to but that no local segment contains.
     ///
-    /// - Returns: `false` if there is no snapshot or no other member, or if a search has failed recently.
+    /// - Returns: `false` if there is no snapshot or no other member, or if a search for missing entries has failed
+    ///   recently.
     package func fillGaps(of server: Server) -> Bool {
         let log = server.log
         guard !host.members(of: server).isEmpty, let snapshot = log.floor, log.repairBacklog.allowsGapSearch(at: now)
         else { return false }
-        // The next read tries again.
+        // If a repair cannot start now, do nothing. The next read of a missing entry calls this method again.
         guard mayStartRepair(of: log) else { return true }
         let order = GapsOrder(
             snapshot: snapshot, segments: log.segments, end: log.table.firstIndex, number: log.reserveSegmentNumbers(),
@@ -89,11 +93,13 @@ extension LogStore {
         repairingServers.append(server)
         guard case .gaps? = log.repair?.subject else { return continueRepair(of: server) }
         if missing.isEmpty {
-            // The snapshot does not need the entry that was looked for, so the other members may lack that entry, too.
+            // Pause further searches. The snapshot does not refer to the entry whose read failed, so the other members
+            // may not have that entry either.
             log.repairBacklog.pauseGapSearches(at: now)
             endRepair(of: server)
         } else if let segment = missing.lazy.compactMap({ log.segments.lookUp($0) }).first {
-            // This segment's range includes missing entries. The next read finds any further missing entries.
+            // Some missing entries lie within the index range of an existing segment, so repair that segment instead. A
+            // later read will detect any entries that are still missing.
             endRepair(of: server)
             if mayStartRepair(of: log) {
                 startRepair(RepairTarget(segment: segment.number, isForGap: true), of: server)
@@ -114,7 +120,8 @@ extension LogStore {
         case .segment(let order, let isForGap):
             let number = order.slice.segment.number
             guard log.segments.slice(of: number) == order.slice else {
-                // The segment was compacted or partly hidden. The repair starts again with the remaining entries.
+                // The segment was compacted, or some of its entries were superseded, while the entries were being
+                // fetched. Restart the repair for the remaining entries.
                 endRepair(of: server)
                 startRepair(RepairTarget(segment: number, isForGap: isForGap), of: server)
                 return
@@ -125,8 +132,8 @@ extension LogStore {
                 endRepair(of: server)
                 return startWaitingJobs(of: server)
             }
-            // A compaction may have replaced segments from before and after the search. Recovery would treat a new
-            // segment with a number between their numbers as replaced, too.
+            // Use a fresh segment number. A compaction may since have replaced segments with numbers below and above
+            // the reserved number, and recovery would treat a segment within that range as replaced too.
             order.segments = log.segments
             order.number = log.reserveSegmentNumbers()
             work = .fillGaps(order, with: repair.entries)
@@ -136,7 +143,9 @@ extension LogStore {
         start(work, of: server, .repair)
     }
 
-    /// - Parameter segment: the new segment; `nil` if none of the entries is still needed.
+    /// Completes the repair of a segment, and deletes the segment that it replaces.
+    ///
+    /// - Parameter segment: The rewritten segment, or `nil` if none of the entries is still needed.
     func segmentRepaired(_ segment: Segment?, for server: Server) {
         finishRepair(of: server)
         guard let segment else { return server.log.work.end(.repair) }
@@ -159,10 +168,11 @@ extension LogStore {
         host.report(.repairFinished(entries: repair.fetchedCount), of: server)
     }
 
-    /// The next read starts a new repair, which finds out what is damaged by then.
+    /// Abandons a repair whose background job has failed. The next failed read starts a new repair, which examines the
+    /// files again.
     func repairFailed(_ error: StorageError, for server: Server) {
         endRepair(of: server)
-        // The job also reads a snapshot, which may be the damaged file.
+        // The repair job also reads a snapshot, so the corrupted file may be that snapshot.
         if let name = damagedFile(of: server.log, error) { replaceSnapshot(named: name, of: server, after: error) }
         server.log.work.end(.repair)
         if let cause = error.cause, !cause.isOutOfSpace, !cause.isOfReading { host.endNode(because: error) }

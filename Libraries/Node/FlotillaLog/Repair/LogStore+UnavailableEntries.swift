@@ -8,7 +8,8 @@ extension LogStore {
     /// yet, or its disk may be failing only briefly.
     private static var unavailableTimeout: Duration { .seconds(10) }
 
-    /// Asks all members again later, or abandons the repair after the timeout.
+    /// Handles an entry that all other members lack: asks them again later, or abandons the repair once
+    /// `unavailableTimeout` has elapsed.
     func handleUnavailableEntry(_ index: LogIndex, _ repair: Repair, of server: Server) {
         let (log, position) = (server.log, host.position(of: server))
         guard let unavailable = repair.unavailable, now - unavailable.since >= Self.unavailableTimeout else {
@@ -18,9 +19,9 @@ extension LogStore {
         endRepair(of: server)
         if compactLog(past: index, restarting: repair, of: server) { return }
         let hasNewState = log.floorIndex < position.applied
-        // A snapshot makes the entry obsolete, at the latest when its value is overwritten. Replacing the server would
-        // not help, because the leader lacks the entry, too. However, a state machine that is stuck at another damaged
-        // entry never sees the value overwritten.
+        // A new snapshot makes the entry obsolete, at the latest once the entry's value has been overwritten. Replacing
+        // this member would not help, because the leader lacks the entry too. However, a state machine that is blocked
+        // at another corrupted entry will never apply the overwrite.
         let snapshotHelps =
             position.applied >= index && host.machineStatus(of: server).canSnapshot
             && (hasNewState || position.applied >= unavailable.committed)
@@ -32,14 +33,16 @@ extension LogStore {
         let isDamaged = repair.target?.isForGap == false
         host.report(
             .repairAbandoned(index, isDamaged: isDamaged, needsReplacement: isDamaged && !snapshotHelps), of: server)
-        // A waiting repair starts now. Otherwise each new read of this entry would restart this repair first.
+        // Start any queued repair now. Otherwise each new read of this entry would restart the abandoned repair first,
+        // and starve the queued repair.
         startWaitingJobs(of: server)
     }
 
-    /// Compacts the log past a damaged entry in its tail. Followers that need the entry can get the snapshot instead.
-    /// The repair then starts again, for only the entries that the state machine needs.
+    /// Compacts the log past a corrupted entry that the snapshot covers and that was retained only for lagging
+    /// followers. Those followers can receive the snapshot instead. The repair then restarts, for only the entries that
+    /// the state machine needs.
     ///
-    /// - Returns: `false` if the entry is not a damaged entry in the tail.
+    /// - Returns: `false` if the entry at `index` is not such an entry.
     private func compactLog(past index: LogIndex, restarting repair: Repair, of server: Server) -> Bool {
         let floor = server.log.floorIndex
         guard case .segment(let order, isForGap: false) = repair.subject, order.through < index, index <= floor,
@@ -50,12 +53,14 @@ extension LogStore {
         return true
     }
 
-    /// Swaps a repair that gets no replies with the waiting repair, whose entries the reachable members may have.
+    /// Swaps the running repair, which is receiving no replies, with the queued repair, whose entries the reachable
+    /// members may have.
     ///
-    /// - Returns: whether the waiting repair has started.
+    /// - Returns: Whether the queued repair has started.
     func switchToWaitingRepair(from repair: Repair, of server: Server) -> Bool {
         let log = server.log
-        // A repair whose entry all members lack ends soon, unless one of those members has gone down since.
+        // Do not swap out a repair whose entry all members lack, because it will be abandoned soon. The time limit
+        // covers the case in which one of those members has since gone down.
         let isNearlyOver = repair.unavailable.map { now < $0.since + Self.unavailableTimeout * 2 } ?? false
         guard !isNearlyOver, log.acceptsNewSegments, let next = log.repairBacklog.waiting else { return false }
         endRepair(of: server)

@@ -3,24 +3,26 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The repair of a server's segments with entries from other members.
+/// The state of a repair, which rebuilds a member's corrupted or missing segments with entries fetched from other
+/// members.
 ///
 /// ```text
 /// examining --> fetching --> writing
 /// ```
 struct Repair {
     enum Subject {
-        /// A segment with damaged entries. If `isForGap` is set, the segment is intact, but its range includes entries
-        /// that were missing when the segment was written.
+        /// A segment with corrupted entries. If `isForGap` is set, the segment is intact instead, but its index range
+        /// includes entries that were missing when the segment was written.
         case segment(RepairOrder, isForGap: Bool)
-        /// Entries that the snapshot needs and whose segments are gone.
+        /// Entries that the snapshot refers to but that no segment contains.
         case gaps(GapsOrder)
     }
 
     enum Phase {
         /// A job determines which entries are missing.
         case examining
-        /// Other members are asked for the entries. That may take any time, so other jobs may write segments.
+        /// The missing entries are being requested from other members. This phase can last indefinitely, so other jobs
+        /// may write segments in the meantime.
         case fetching
         /// A job writes the new segments.
         case writing
@@ -33,16 +35,19 @@ struct Repair {
     private(set) var phase = Phase.examining
     /// The indexes of the missing entries, in ascending order.
     private(set) var missing: [LogIndex] = []
-    /// Invariant: `entries` contains the first `fetchedCount` entries of `missing`.
+    /// The number of entries received so far. Invariant: `entries` contains the first `fetchedCount` entries of
+    /// `missing`.
     private(set) var fetchedCount = 0
     private(set) var entries = ByteBuffer()
-    /// Missing entries that no other member had. The remaining entries are fetched without them.
+    /// Missing entries that have been skipped because no reachable member had them, so that the remaining entries can
+    /// be fetched.
     private var postponed: [LogIndex] = []
     private(set) var askedMember: ServerUID?
     private var askedAt: Instant
-    /// The members that lack the next entry.
+    /// The members that have replied that they lack the next missing entry.
     private(set) var lackingMembers: Set<ServerUID> = []
-    /// Since when all members have lacked the next entry, and the server's commit index at that time.
+    /// The time at which all members were first found to lack the next missing entry, and the local commit index at
+    /// that time.
     private(set) var unavailable: (since: Instant, committed: LogIndex)?
 
     init(_ subject: Subject, at now: Instant) {
@@ -55,13 +60,13 @@ struct Repair {
 
     var isReadyToWrite: Bool { phase == .fetching && outstanding.isEmpty }
 
-    /// The segment that is being repaired; `nil` for entries whose segments are gone.
+    /// The segment that is being repaired, or `nil` if the repair fetches entries that no segment contains.
     var target: RepairTarget? {
         guard case .segment(let order, let isForGap) = subject else { return nil }
         return RepairTarget(segment: order.slice.segment.number, isForGap: isForGap)
     }
 
-    /// The snapshot that determines which entries are needed. Its file must stay until the repair ends.
+    /// The snapshot that determines which entries are needed. Its file must not be deleted until the repair ends.
     var snapshot: SnapshotFile? {
         switch subject {
         case .segment(let order, _): order.snapshot
@@ -104,8 +109,8 @@ struct Repair {
 
     mutating func markLacking(_ member: ServerUID) { lackingMembers.insert(member) }
 
-    /// Whether the repair is useful without the next entry. The other members may have overwritten that entry's value
-    /// since this server's snapshot, and then no query needs the entry.
+    /// Whether the next missing entry may be skipped, so that the other entries can be fetched first. The entry's value
+    /// may have been overwritten since this member's snapshot, in which case no query needs the entry.
     var canPostponeNext: Bool { target == nil && missing.count > 1 }
 
     mutating func postponeNext() {
@@ -114,8 +119,9 @@ struct Repair {
         forgetReplies()
     }
 
-    /// Called when all reachable members lack the next entry and other members are down. The next check asks the
-    /// reachable members again. The postponed entries take turns with the next entry.
+    /// Prepares to ask the reachable members again at the next check, and swaps the next missing entry with the oldest
+    /// skipped entry so that each is retried in rotation. Called when all reachable members lack the next entry and
+    /// other members are down.
     mutating func askAgainLater() {
         lackingMembers = []
         guard let next = outstanding.first, !postponed.isEmpty else { return }
@@ -123,10 +129,11 @@ struct Repair {
         missing[fetchedCount] = postponed.removeFirst()
     }
 
-    /// Called when all members lack the next entry. The next check asks all members again.
+    /// Records that all members lack the next missing entry. All members are asked again at the next check.
     mutating func markUnavailable(at now: Instant, committed: LogIndex) {
         unavailable = unavailable ?? (now, committed)
-        // Entries are written in ascending order, so a postponed entry cannot follow a fetched entry.
+        // Retry the skipped entries only if no entry has been fetched yet, because entries must be written in ascending
+        // order.
         if fetchedCount == 0 { (missing, postponed) = ((postponed + missing).sorted(), []) }
         askedAt = now
         forgetReplies()

@@ -4,21 +4,22 @@ import FlotillaWire
 /// A segment to repair.
 struct RepairTarget {
     var segment: UInt64
-    /// See `Repair.Subject.segment`.
+    /// Whether the segment is intact but lacks entries within its index range, instead of being corrupted.
     var isForGap = false
 }
 
-/// The damage of a server that is known but is not being repaired now.
+/// The corrupted or missing entries of a member that are known but are not currently being repaired.
 package struct RepairBacklog {
     /// The minimum time between an unsuccessful search for missing entries and the next search.
     private static let searchInterval = Duration.seconds(60)
 
-    /// The repair that starts next. Only the latest request is kept, because later reads find other damage again.
+    /// The repair that starts next. Only the latest request is kept, because later reads will detect any other
+    /// corruption again.
     private(set) var waiting: RepairTarget?
     private var searchFailedAt: Instant?
     @Indirect private var lostEntries: LostEntries?
 
-    /// The most recent entries that no member had.
+    /// The indexes of the most recent entries that could not be repaired because no member had them.
     package var lostIndexes: [LogIndex] { lostEntries?.indexes ?? [] }
 
     func allowsGapSearch(at now: Instant) -> Bool { searchFailedAt.map { $0 + Self.searchInterval <= now } ?? true }
@@ -35,6 +36,7 @@ package struct RepairBacklog {
         lostEntries = entries
     }
 
-    /// Returns whether the server may take a snapshot because of lost entries, and counts that snapshot.
+    /// Returns whether the member may take a snapshot now to make lost entries obsolete. If so, starts the next, longer
+    /// interval between such snapshots.
     mutating func admitSnapshot(at now: Instant) -> Bool { lostEntries?.admitSnapshot(at: now) ?? false }
 }

@@ -2,26 +2,30 @@ import DequeModule
 import FlotillaWire
 import NIOCore
 
-/// The chunks of a snapshot that are on their way to one member.
+/// The sender's record of the snapshot chunks that are in flight to one member.
 ///
-/// A request acknowledges the chunks before its position. The sender may run ahead of the requests, so that a long round
-/// trip does not limit the speed.
+/// A request for a chunk acknowledges all earlier chunks. The sender may send chunks before they are requested, so that
+/// a long round-trip time does not limit the throughput.
 struct ChunkStream {
-    /// How far a sender runs ahead. That fills 260 Mbit/s at a round trip of 250 ms.
+    /// The maximum size of the unacknowledged chunks, in bytes. This window sustains 260 Mbit/s at a round-trip time of
+    /// 250 ms.
     static let aheadBytes = 8 << 20
 
     private var sent = Deque<(position: SnapshotPosition, bytes: Int, mark: PingExchange.Mark)>()
-    /// Invariant: the total size of `sent`.
+    /// The total size of the chunks in `sent`.
     private var sentBytes = 0
     /// How many bytes of the snapshot the member has acknowledged.
     private(set) var acknowledgedBytes = 0
     private var lastRequest: SnapshotPosition?
-    /// The chunk that is being read, or waits for the connection.
+    /// The position of the chunk that is being read from disk or is queued for the connection.
     private(set) var preparing: SnapshotPosition?
-    /// The chunk after the last one that was sent.
+    /// The position of the chunk that follows the last chunk sent.
     private var following: SnapshotPosition?
 
-    /// - Returns: whether the chunk must be read. It need not if it is on its way.
+    /// Handles the receiver's request for the chunk at `position`, which acknowledges all earlier chunks.
+    ///
+    /// - Returns: Whether the chunk must be read from disk. The result is `false` if the chunk is already being read or
+    ///   is still in flight.
     mutating func request(_ position: SnapshotPosition, _ pings: PingExchange) -> Bool {
         let isRepeated = exchange(&lastRequest, with: position) == position
         while let first = sent.first, first.position != position {
@@ -36,16 +40,17 @@ struct ChunkStream {
         return true
     }
 
-    /// Notes that the prepared chunk was sent.
+    /// Records that the chunk at `preparing` has been sent.
     ///
-    /// - Parameter hasEntries: whether live entries follow the snapshot's file.
+    /// - Parameter hasEntries: Whether the snapshot refers to log entries, which are sent after the snapshot's file.
     mutating func send(_ part: SnapshotPart, hasEntries: Bool, _ pings: PingExchange) {
         sent.append((part.position, part.byteCount, pings.mark))
         sentBytes += part.byteCount
         (preparing, following) = (nil, part.nextPosition(hasEntries: hasEntries))
     }
 
-    /// The chunk to read before it is requested, if any.
+    /// Returns the position of the next chunk to read before the receiver requests it. Returns `nil` if a chunk is
+    /// already being read, the window is full or no chunk is left.
     mutating func readAhead() -> SnapshotPosition? {
         guard preparing == nil, sentBytes < Self.aheadBytes else { return nil }
         preparing = following.take()
@@ -53,12 +58,12 @@ struct ChunkStream {
     }
 }
 
-/// The chunks that have come while an earlier one was being written.
+/// Buffers the snapshot chunks that arrive while an earlier chunk is being written.
 struct EarlyChunks {
     private var parts = Deque<SnapshotPart>()
     private var bytes = 0
 
-    /// A chunk beyond the limit is dropped, and requested later.
+    /// Buffers a chunk. If the buffer is full, the chunk is dropped, and the receiver requests it again later.
     mutating func add(_ part: SnapshotPart) {
         guard bytes < ChunkStream.aheadBytes else { return }
         parts.append(part)
@@ -83,7 +88,7 @@ extension SnapshotPart {
         }
     }
 
-    /// Where the next chunk begins; `nil` after the last.
+    /// Returns the position of the next chunk, or `nil` if this chunk is the last.
     fileprivate func nextPosition(hasEntries: Bool) -> SnapshotPosition? {
         switch (content, position) {
         case (.file(let bytes, let length), .file(let offset)) where bytes.readableBytes > 0:
@@ -94,7 +99,8 @@ extension SnapshotPart {
         }
     }
 
-    /// - Parameter entries: verified when they were read.
+    /// Returns the index of the last entry in `entries`. The entries are not verified again, because they were verified
+    /// when they were read from disk.
     private static func lastIndex(of entries: ByteBuffer) -> LogIndex? {
         entries.withUnsafeReadableBytes { bytes in
             var (offset, last) = (0, LogIndex?.none)

@@ -29,8 +29,8 @@ package struct IncomingTransfer {
 
     let id: ID
     package let name: SnapshotName
-    /// Invariant: all chunks of a complete transfer came from one sender. The files of two servers may differ for the
-    /// same snapshot.
+    /// The member from which chunks are requested. Invariant: all chunks of a complete transfer came from one sender,
+    /// because the files of two members may differ for the same snapshot.
     private(set) var sender: ServerUID
     private(set) var phase = Phase.awaitingChunk(.file(offset: 0))
     private var requestedAt: Instant

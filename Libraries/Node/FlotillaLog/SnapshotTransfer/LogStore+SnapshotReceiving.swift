@@ -4,7 +4,8 @@ import FlotillaWire
 
 /// Receives and installs snapshots from other members and from clients. The functions are in the order of a transfer.
 extension LogStore {
-    /// How long a complete snapshot waits while the WAL cannot write the record of the snapshot's term.
+    /// How long a completely received snapshot waits for a blocked WAL to make the snapshot's term durable, before the
+    /// transfer is abandoned.
     private static var termTimeout: Duration { .seconds(5) }
 
     // MARK: The offer
@@ -12,7 +13,8 @@ extension LogStore {
     /// Starts to receive a snapshot if that is possible now. The sender repeats an offer that is ignored.
     package func receiveOffer(of name: SnapshotName, from sender: ServerUID, for server: Server) {
         let log = server.log
-        // The leader keeps its log after the snapshot that is being installed.
+        // Ignore offers while a snapshot is being installed, because the leader retains the entries that follow that
+        // snapshot. Also ignore them for a while after a snapshot did not fit on the disk.
         guard !log.work.isInstalling, log.offersIgnoredUntil ?? now <= now else { return }
         let previous = log.incoming
         if let previous {
@@ -30,10 +32,12 @@ extension LogStore {
         requestChunk(for: server)
     }
 
-    /// Nothing is flushed during a transfer, which may take hours, and WAL files must not wait that long. A few
-    /// entries need no flush, because they can be carried.
+    /// Starts a flush of the member's entries before a snapshot transfer begins.
     ///
-    /// - Returns: `false` if a flush could not include all entries now.
+    /// No flush can run during a transfer, which may take hours, and WAL files must not be retained for that long. A
+    /// member with few entries needs no flush, because its entries can be appended to the WAL again.
+    ///
+    /// - Returns: `false` if a flush is needed but cannot include all entries yet.
     private func flushBeforeTransfer(_ server: Server) -> Bool {
         guard server.log.table.byteCount > settings.carryBytes else { return true }
         let position = host.position(of: server)
@@ -81,22 +85,25 @@ extension LogStore {
     func chunkWritten(of transfer: IncomingTransfer.ID, next: SnapshotPosition?, for server: Server) {
         let log = server.log
         guard let incoming = log.incoming, incoming.id == transfer else { return }
-        // Another leader may have sent the entries. The transfer would then only prevent flushes.
+        // Abandon the transfer if the entries that the snapshot covers have been committed here in the meantime, for
+        // example from another leader. The transfer would only block flushes.
         guard incoming.name.index > host.position(of: server).committed else {
             return abandonIncomingTransfer(of: server)
         }
         log.incoming?.endWriting(next: next, at: now)
         guard let position = log.incoming?.awaitedChunk else { return }
         host.report(.incomingSnapshot(.chunkWritten(next: position)), of: server)
-        // A request for a chunk that has already arrived lets the sender read further ahead.
+        // Request the chunk even if it is already buffered. The request acknowledges the earlier chunks, which lets the
+        // sender send more.
         requestChunk(for: server)
         if let content = log.incoming?.removeBufferedChunk() { writeChunk(content, for: server) }
     }
 
     // MARK: Installation
 
-    /// Commits a complete snapshot once no other job changes the server's files and the snapshot's term is durable in
-    /// the WAL. No stored entry may be newer than the durable term.
+    /// Gives the files of a completely received snapshot their final names, once no other job is changing the member's
+    /// files and the snapshot's term is durable in the WAL. No stored entry may have a later term than the durable
+    /// term.
     package func commitIncomingSnapshot(of server: Server) {
         let log = server.log
         guard let incoming = log.incoming, incoming.isComplete, !log.work.isWritingSegments,
@@ -122,9 +129,10 @@ extension LogStore {
         host.report(.incomingSnapshot(.committed(file, metadata)), of: server)
     }
 
-    /// Finishes the installation of a committed snapshot. The host calls `startWaitingJobs` afterwards.
+    /// Finishes the installation of a received snapshot whose files are durable. The host must call `startWaitingJobs`
+    /// afterwards.
     ///
-    /// - Parameter replaceState: makes the state machine and the consensus continue from the snapshot.
+    /// - Parameter replaceState: Makes the state machine and the `RaftServer` continue from the snapshot.
     package func install(_ file: SnapshotFile, for server: Server, replaceState: () -> Void) {
         server.log.markInstalled(file)
         replaceState()
@@ -135,8 +143,8 @@ extension LogStore {
 
     // MARK: Failures
 
-    /// Handles the timeouts of a server's transfers in both directions. Called periodically while
-    /// `ServerLog.isTransferring` is set.
+    /// Handles the timeouts of a member's incoming and outgoing snapshot transfers. Called periodically while
+    /// `ServerLog.isTransferring` is `true`.
     package func checkTransfers(of server: Server) {
         commitIncomingSnapshot(of: server)
         if let incoming = server.log.incoming { checkProgress(of: incoming, for: server) }
@@ -154,8 +162,8 @@ extension LogStore {
         }
     }
 
-    /// Detects a possible deadlock: the snapshot waits for the record of its term, the WAL waits for a file, and the
-    /// release of that file may wait for a flush of this server.
+    /// Detects a possible deadlock: the received snapshot waits for the WAL to record its term, the WAL waits for a
+    /// file to be released, and that release may wait for a flush of this member, which the transfer blocks.
     private func waitsForBlockedWAL(_ incoming: IncomingTransfer, of server: Server) -> Bool {
         incoming.isComplete && host.disk.isWALBlocked && host.position(of: server).durableTerm < incoming.name.term
             && incoming.progressAt + Self.termTimeout <= now
@@ -166,13 +174,15 @@ extension LogStore {
             if error.isOutOfSpace { declineSnapshots(from: incoming.sender, for: server) }
             endIncomingTransfer(of: server, .notWritten(incoming.name, error))
         }
-        // Obsolete files may occupy the disk space.
+        // If the disk is full, schedule a cleanup, because obsolete files may be occupying the space.
         if error.isOutOfSpace { retries.scheduleCompactions(by: now + .seconds(1)) }
         endNodeIfDiskFailed(error)
     }
 
-    /// A request for the snapshot at index 0 tells the sender to keep nothing for this member. Nodes before 0.3 answer
-    /// that they do not have that snapshot.
+    /// Notifies the sender that this member has no disk space for a snapshot, and ignores offers for a while.
+    ///
+    /// The notice is a request for the snapshot at index 0, which makes the sender stop retaining data for this member.
+    /// Releases before 0.3 reply that they do not have that snapshot.
     private func declineSnapshots(from sender: ServerUID, for server: Server) {
         server.log.offersIgnoredUntil = now + IncomingTransfer.fullDiskPause
         let request = SnapshotRequest(
@@ -186,7 +196,7 @@ extension LogStore {
         startWaitingJobs(of: server)
     }
 
-    /// Ends the transfer, if there is a transfer, and deletes its files.
+    /// Ends the member's incoming snapshot transfer, if any, and deletes the partially received files.
     func endIncomingTransfer(of server: Server, _ failure: TransferFailure) {
         guard server.log.incoming.take() != nil else { return }
         receivers.remove(server.log.uid)

@@ -8,25 +8,27 @@ package enum ChunkRequestResult {
     case accepted
     /// The member has no disk space for the snapshot, and is offered the newest snapshot later.
     case memberLacksSpace
-    /// The snapshot is gone or damaged. The host sends the reply.
+    /// The snapshot has been deleted or is corrupted. The host must send `reply` to the member.
     case unavailable(reply: SnapshotPart)
 }
 
-/// Sends snapshots to members. The receiver requests each chunk, so chunks arrive little faster than the receiver can
-/// write them, and an interrupted transfer resumes at the same position.
+/// Sends snapshots to other members. The receiver requests each chunk, so chunks arrive only slightly faster than the
+/// receiver can write them, and an interrupted transfer resumes at the same position.
 ///
-/// The event `snapshotEnded` makes the consensus probe a member, which leads to a new offer if the member needs one.
+/// Reporting `Event.snapshotEnded` makes the `RaftServer` probe the receiver, which leads to a new offer if the
+/// receiver still needs a snapshot.
 extension LogStore {
     // MARK: Offers
 
     /// Offers a snapshot to a member that needs entries which are no longer in the Raft log.
     package func offerSnapshot(of server: Server, to member: ServerUID) {
         let (log, base) = (server.log, host.position(of: server).base)
-        // A chosen snapshot is kept while the log continues it. Newer snapshots may come faster than flushes or
-        // transfers end, and then no snapshot would ever arrive.
+        // Keep offering the previously chosen snapshot as long as the log has all entries after it. If snapshots are
+        // taken faster than they are flushed or transferred, always switching to the newest would never complete a
+        // transfer.
         if log.outgoing[member]?.file.map({ $0.index < base }) ?? true { log.outgoing.restart(member, at: now) }
         log.outgoing[member]?.renew(at: now)
-        // A damaged snapshot is replaced soon.
+        // Do not offer a corrupted snapshot. A replacement will be written soon.
         guard let file = log.outgoing[member]?.file ?? log.floor, file.index >= base,
             !log.damagedSnapshots.contains(file)
         else { return }
@@ -36,13 +38,15 @@ extension LogStore {
         host.send(.offer(SnapshotName(file), to: member), from: server)
     }
 
-    /// Makes the offers that had to wait for a flush.
+    /// Triggers the snapshot offers that were waiting for a flush, by making the leader probe the affected members
+    /// again.
     func offerFlushedSnapshots(of server: Server) {
         for member in server.log.outgoing.membersWithoutOffer { host.step(server, .snapshotEnded(member)) }
     }
 
-    /// Offers the new floor, which needs no entries, instead of the snapshots that wait for a flush. Their entries are
-    /// about to leave memory, and could then never be flushed.
+    /// Replaces the offers that are waiting for a flush with offers of the new snapshot, which refers to no log
+    /// entries. The entries that the older snapshots refer to are about to be removed from memory, and could then never
+    /// be flushed.
     func replaceUnflushedOffers(of server: Server) {
         for member in server.log.outgoing.members(where: \.awaitsFlush) {
             server.log.outgoing.restart(member, at: now)
@@ -51,8 +55,10 @@ extension LogStore {
         server.log.clients.endReadsAwaitingFlush()
     }
 
-    /// Called when the flush for an offer lacks disk space. A compaction may free some space, but spares the segments of
-    /// every older snapshot that is being sent. The floor therefore replaces those snapshots.
+    /// Switches the offers that are waiting for a flush to the current snapshot, and requests a compaction. Called when
+    /// a flush runs out of disk space.
+    ///
+    /// A compaction may free space, but it must keep the segments of every older snapshot that is still being offered.
     func freeDiskSpaceForOffers(of log: ServerLog) {
         guard let floor = log.floor else { return }
         for member in log.outgoing.members(where: \.awaitsFlush) {
@@ -105,9 +111,11 @@ extension LogStore {
         host.send(.chunk(SnapshotPart(content, answering: request), to: node), from: server)
     }
 
-    /// Handles a read that did not find its chunk. Live entries that are really missing are fetched from other members.
+    /// Handles a snapshot read that did not find its chunk. If log entries that the snapshot refers to are really
+    /// missing, starts fetching them from other members.
     ///
-    /// - Returns: the snapshot to read again, if a compaction may have moved the entries during the read.
+    /// - Returns: The snapshot to read again if a compaction may have moved the entries during the read, and otherwise
+    ///   `nil`.
     package func handleMissingChunk(
         of name: SnapshotName, at position: SnapshotPosition, readFrom segments: SegmentSet, of server: Server
     ) -> SnapshotFile? {
@@ -116,9 +124,10 @@ extension LogStore {
         return nil
     }
 
-    /// Called when the connection can accept a queued chunk.
+    /// Checks that a queued snapshot chunk is still wanted, and records it as sent. Called when the connection can
+    /// accept the chunk.
     ///
-    /// - Returns: whether to send the chunk. The member may have requested a different chunk in the meantime.
+    /// - Returns: Whether to send the chunk. The member may have requested a different chunk in the meantime.
     package func confirmSending(_ part: SnapshotPart, from server: Server, over connection: ChunkConnection) -> Bool {
         let (log, member) = (server.log, part.address.target)
         guard log.outgoing[member]?.expects(part) == true else { return false }
@@ -144,7 +153,8 @@ extension LogStore {
     func checkOutgoingTransfers(of server: Server) {
         let log = server.log
         guard !log.outgoing.isEmpty else {
-            // The release waits for the check after the last transfer, because the member may get another offer first.
+            // Release the retained data only at the first check after the last transfer has ended, because the member
+            // may need another snapshot offer in between.
             if log.outgoing.needsRelease { releaseSentSnapshots(of: server) }
             return
         }
@@ -159,8 +169,9 @@ extension LogStore {
         }
     }
 
-    /// Whether a member may still be restoring its state, or has not reached the newest snapshot. If the log were
-    /// compacted now, the member would need one snapshot after another.
+    /// Whether the log must still be retained for a member that may be restoring a received snapshot, or that has not
+    /// yet caught up with the newest snapshot. If the log were compacted now, the member would need one snapshot after
+    /// another.
     private func mayStillNeedLog(_ member: ServerUID, of server: Server) -> Bool {
         guard let transfer = server.log.outgoing[member], let file = transfer.file, transfer.maySucceed(at: now),
             host.position(of: server).isLeader, let follower = host.follower(member, of: server), follower.isUp

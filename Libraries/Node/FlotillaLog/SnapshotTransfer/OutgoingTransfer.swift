@@ -12,18 +12,21 @@ package struct OutgoingTransfer {
         case offered(SnapshotFile)
     }
 
-    /// What the sender must do for a request.
+    /// The action that the sender must take in response to a request for a chunk.
     enum Response {
-        /// The chunk is already on its way. The member repeats its request when the delivery takes long.
+        /// Do not read the chunk again, because it is already being read or is in flight. A member repeats its request
+        /// when delivery is slow.
         case wait
         case read
-        /// The member has started again, and cannot say why it rejected the snapshot. The file may be damaged.
+        /// Verify the snapshot file, and read the chunk. The member has restarted the transfer from the beginning,
+        /// which may mean that the file is corrupted.
         case verifyAndRead
     }
 
-    /// How long a member may request nothing before the offer is repeated.
+    /// How long the sender waits for a request from the member before it repeats the offer.
     private static let offerTimeout = Duration.seconds(3)
-    /// How long a member may take after its last request to restore a large state.
+    /// How long after its last request a member is assumed to be still restoring the snapshot. Restoring a large state
+    /// can take minutes.
     private static let installTimeout = Duration.seconds(600)
 
     private var phase: Phase
@@ -31,7 +34,8 @@ package struct OutgoingTransfer {
     private var activeAt: Instant
     /// When a chunk was last requested; `nil` unless the member has accepted the snapshot.
     private var requestedAt: Instant?
-    /// How often the member has requested the first chunk. A member with a full disk may do so indefinitely.
+    /// The number of times that the member has requested the first chunk. A member with a full disk may restart the
+    /// transfer indefinitely.
     private var attempts = 0
     private var isVerified = false
     private var chunks = ChunkStream()
@@ -50,19 +54,21 @@ package struct OutgoingTransfer {
 
     package var awaitsFlush: Bool { if case .awaitingFlush = phase { true } else { false } }
     package var isAccepted: Bool { requestedAt != nil }
-    /// Whether the member has started so often that the sender no longer waits for the member.
+    /// Whether the member has restarted the transfer so often that the sender no longer expects the transfer to
+    /// succeed.
     package var isRepeating: Bool { attempts > 3 }
     package var acknowledgedBytes: Int { chunks.acknowledgedBytes }
 
-    /// Returns the snapshot if its live entries and the following log must be kept for the member. An offer that is not
-    /// accepted within a second keeps nothing.
+    /// Returns the snapshot if the entries that it refers to, and the log after it, must be retained for the member.
+    /// Nothing is retained for an offer that the member has not accepted within a second.
     func pinnedFile(at now: Instant) -> SnapshotFile? {
         isAccepted || awaitsFlush || now < activeAt + .seconds(1) ? file : nil
     }
 
     func isIdle(at now: Instant) -> Bool { activeAt + Self.offerTimeout <= now }
 
-    /// Whether an idle transfer may still succeed. A member does not report that it is restoring its state.
+    /// Whether a transfer without recent requests may still succeed. The sender must rely on a timeout, because a
+    /// member does not report that it is restoring a snapshot.
     func maySucceed(at now: Instant) -> Bool {
         (awaitsFlush || requestedAt.map { now < $0 + Self.installTimeout } ?? false) && !isRepeating
     }

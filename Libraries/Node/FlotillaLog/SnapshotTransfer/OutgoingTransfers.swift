@@ -2,7 +2,7 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The snapshots that a server sends, by their receivers.
+/// A member's outgoing snapshot transfers, keyed by the receiving member.
 package struct OutgoingTransfers {
     private var transfers: [ServerUID: OutgoingTransfer] = [:]
     /// Whether entries or files may have been kept for transfers, and must be released after the last transfer.
@@ -17,7 +17,7 @@ package struct OutgoingTransfers {
         set { transfers[member] = newValue }
     }
 
-    /// The receivers, sorted so that a simulation can be repeated.
+    /// The receiving members, sorted so that simulations are reproducible.
     package var members: [ServerUID] { transfers.keys.sorted() }
 
     func members(where condition: (OutgoingTransfer) -> Bool) -> [ServerUID] {

@@ -1,9 +1,9 @@
 import FlotillaWire
 
-/// Limits how many servers of a node receive a snapshot at the same time.
+/// Limits how many members on a node can receive a snapshot at the same time.
 struct SnapshotReceivers {
     private let limit: Int
-    /// Invariant: contains exactly the servers that have an incoming transfer, and at most `limit` servers.
+    /// The members that have an incoming snapshot transfer. Invariant: contains at most `limit` members.
     private var servers: Set<ServerUID> = []
     private var lastTransfer: IncomingTransfer.ID = 0
 
@@ -11,7 +11,8 @@ struct SnapshotReceivers {
 
     var isFull: Bool { servers.count >= limit }
 
-    /// Registers a new transfer, which may replace a transfer of the same server.
+    /// Registers a new transfer to a member, replacing any earlier transfer to that member, and returns the new
+    /// transfer's ID.
     mutating func add(_ server: ServerUID) -> IncomingTransfer.ID {
         servers.insert(server)
         precondition(servers.count <= limit, "more than \(limit) servers receive snapshots")

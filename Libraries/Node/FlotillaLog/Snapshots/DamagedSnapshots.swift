@@ -2,12 +2,13 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The snapshots of a server that could not be read.
+/// Tracks the snapshots of a member that are corrupted or could not be read.
 package struct DamagedSnapshots {
-    /// The minimum time between two replacements. The disk may be unable to read the replacement, too.
+    /// The minimum interval between two rewrites of an unreadable snapshot. The limit prevents a loop when the disk
+    /// cannot read the rewritten snapshot either.
     private static let replacementInterval = Duration.seconds(30)
 
-    /// Invariant: these files are offered to no member.
+    /// The snapshots that are known to be corrupted. Invariant: these snapshots are never offered to another member.
     package private(set) var corruptFiles: [SnapshotFile] = []
     /// Whether the newest snapshot must be written again, even at the same index.
     package private(set) var needsReplacement = false
@@ -15,9 +16,11 @@ package struct DamagedSnapshots {
 
     func contains(_ file: SnapshotFile) -> Bool { corruptFiles.contains(file) }
 
-    /// - Parameter isCorrupt: whether the file's bytes are wrong. If the disk only refused a read, a later read may
+    /// Records that a snapshot could not be read.
+    ///
+    /// - Parameter isCorrupt: Whether the file's contents are corrupted. After a mere I/O error, a later read may
     ///   succeed.
-    /// - Returns: whether a replacement has become due.
+    /// - Returns: Whether a replacement snapshot must now be written.
     mutating func record(_ file: SnapshotFile, of snapshots: SnapshotSet, isCorrupt: Bool, at now: Instant) -> Bool {
         let isNewest = file == snapshots.newestSnapshot
         if isNewest, let replacedAt, now < replacedAt + Self.replacementInterval { return false }

@@ -2,7 +2,8 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Writes a server's own snapshots and checkpoints. The host decides when to take a snapshot, and freezes the state.
+/// Writes a member's own snapshots and checkpoints. A checkpoint is a snapshot that does not compact the log. The
+/// `LogHost` decides when to take a snapshot, and supplies an immutable copy of the state.
 extension LogStore {
     /// Starts to write a snapshot or a checkpoint. No other snapshot may be in progress.
     package func writeSnapshot(_ order: SnapshotOrder, of server: Server) {
@@ -20,7 +21,8 @@ extension LogStore {
         start(.promote(checkpoint), of: server, .snapshot(at: checkpoint.index))
     }
 
-    /// The log is compacted only when the snapshot's WAL record is durable, too.
+    /// Records a newly written snapshot or checkpoint. For a snapshot, appends a `snapshotFloor` record to the WAL. The
+    /// log is compacted only once that record is durable too.
     func snapshotWritten(_ file: SnapshotFile, for server: Server) {
         let log = server.log
         log.work.endSnapshot()
@@ -41,10 +43,10 @@ extension LogStore {
         host.report(.snapshotFailed(at: index, error), of: server)
     }
 
-    /// Requests a replacement for an unreadable snapshot. Members that were receiving the snapshot are offered the
-    /// replacement.
+    /// Requests a new snapshot to replace an unreadable snapshot. Members that were receiving the unreadable snapshot
+    /// are offered the replacement.
     ///
-    /// - Returns: `false` if the file is not a snapshot of the server.
+    /// - Returns: `false` if `name` is not a snapshot of this member.
     @discardableResult
     func replaceSnapshot(named name: String, of server: Server, after error: StorageError) -> Bool {
         let log = server.log
