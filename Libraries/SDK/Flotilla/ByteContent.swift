@@ -39,7 +39,7 @@ extension KeyValue.Key {
 }
 
 extension ByteBuffer {
-    /// A value as JSON. Equal values give equal bytes.
+    /// Encodes a value as JSON. Object keys are sorted, so that equal values produce equal bytes.
     ///
     /// - Throws: `EncodingError`.
     init(json value: some Encodable) throws {

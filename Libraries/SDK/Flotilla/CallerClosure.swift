@@ -10,14 +10,17 @@ func lending<Input: Sendable, Output: Sendable>(
 ) async throws -> Output {
     try await withoutActuallyEscaping(closure) { closure in
         let lent = CallerClosure(closure)
-        // A finished child task can retain its captures for a moment, which would count as an escape.
+        // Release the closure explicitly. A finished child task can retain its captures briefly, and
+        // `withoutActuallyEscaping` would report that as an escape.
         defer { lent.release() }
         return try await body { [target = actor] input in try await lent.call(with: input, on: target) }
     }
 }
 
-/// `@unchecked Sendable` is safe because the caller is suspended while its closure is lent, calls never overlap, and each
-/// call runs on the caller's actor.
+/// Holds the closure that `lending` passes to a child task.
+///
+/// `@unchecked Sendable` is safe because the caller is suspended while its closure is lent, calls never overlap, and
+/// each call runs on the caller's actor.
 private final class CallerClosure<Input: Sendable, Output: Sendable>: @unchecked Sendable {
     typealias Closure = nonisolated(nonsending) (Input) async throws -> Output
 
@@ -27,7 +30,8 @@ private final class CallerClosure<Input: Sendable, Output: Sendable>: @unchecked
 
     func call(with input: Input, on actor: isolated (any Actor)?) async throws -> Output {
         guard let closure else { preconditionFailure("a closure was called after its caller had resumed") }
-        // The lock or lease may have been lost while this task was waiting for the actor.
+        // Check for cancellation again, because the lock or lease may have been lost while this task was waiting for
+        // the actor.
         try Task.checkCancellation()
         return try await closure(input)
     }

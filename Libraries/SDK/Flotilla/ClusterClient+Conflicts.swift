@@ -2,11 +2,11 @@ import FlotillaClient
 import FlotillaWire
 import NIOCore
 
-/// Writes that depend on what was read before.
+/// Helpers for read-modify-write operations, which use optimistic concurrency control.
 extension ClusterClient {
-    /// Repeats an attempt until it has no conflict.
+    /// Repeats `attempt` until it completes without a conflict with another writer. Throws `timeout` at the deadline.
     ///
-    /// - Parameter attempt: returns `nil` after a conflict.
+    /// - Parameter attempt: Returns its result, or `nil` after a conflict.
     nonisolated(nonsending) func retryingConflicts<Value>(
         until deadline: ContinuousClock.Instant, _ attempt: nonisolated(nonsending) () async throws -> Value?
     ) async throws -> Value {
@@ -16,18 +16,19 @@ extension ClusterClient {
             guard .now + longestPause < deadline else {
                 throw FlotillaError(.timeout, "each attempt had a conflict with other writers until the deadline")
             }
-            // A random back-off keeps rivals from colliding again.
+            // Wait for a random time, so that the competing writers do not conflict again.
             try await Task.sleep(for: longestPause * Double.random(in: 0...1))
             longestPause = min(longestPause * 2, .milliseconds(200))
         }
     }
 
-    /// Runs the client's updates of one key in turn. Side by side, all but one would have a conflict each time.
+    /// Serializes this client's updates of one key. If the updates ran concurrently, all but one of them would conflict
+    /// in each round.
     nonisolated(nonsending) func inTurn<Value>(
         at key: some Hashable, until deadline: ContinuousClock.Instant,
         _ update: nonisolated(nonsending) () async throws -> Value
     ) async throws -> Value {
-        // Keys with one hash only wait for each other.
+        // A hash collision is harmless: it only makes the updates of two different keys wait for each other.
         let hash = [name.hashValue, key.hashValue].hashValue
         return try await client.companion("updates") { KeyedSemaphores<Int>(1) }[hash].withPermit(
             within: deadline.timeLeft, update)

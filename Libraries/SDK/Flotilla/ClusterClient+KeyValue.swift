@@ -3,7 +3,7 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// Calls of a key-value store. A `timeout` of `nil` means the client's timeout.
+/// The operations of a key-value store. A `timeout` of `nil` means the client's timeout.
 extension ClusterClient where Machine == KeyValue {
     /// Stores a value under a key.
     ///
@@ -118,7 +118,8 @@ extension ClusterClient where Machine == KeyValue {
             try await retryingConflicts(until: deadline) { () -> Value? in
                 let seen = try await get(key, timeout: deadline.timeLeft)
                 let value = try change(seen)
-                // A put without time would have an unknown outcome.
+                // Do not send the put after the deadline, because it would time out immediately with an unknown
+                // outcome.
                 guard deadline > .now else { throw FlotillaError(.timeout, "the deadline has passed before the put") }
                 return try await put(key, value, ifUnchanged: seen, timeout: deadline.timeLeft) ? value : nil
             }
@@ -136,12 +137,13 @@ extension ClusterClient where Machine == KeyValue {
 }
 
 extension KeyValue.Key {
-    /// What an application gives as a key.
+    /// Creates a key from the bytes of a value that the application supplied.
     init(of key: some ByteConvertible) { self.init(Array(key.byteBuffer.readableBytesView)) }
 }
 
 extension KeyValue.Reply {
-    /// Throws what the machine refuses, so that nobody overlooks it.
+    /// Throws `invalidArgument` if the state machine rejected the command, so that the caller cannot overlook the
+    /// rejection.
     fileprivate func check() throws(FlotillaError) {
         if case .refused(let reason) = self { throw FlotillaError(.invalidArgument, reason) }
     }

@@ -3,7 +3,7 @@ import FlotillaMachines
 import FlotillaWire
 import Foundation
 
-/// Another name for a client of a cluster of locks.
+/// An alias for the handle of a cluster that runs the `Locks` state machine.
 @_documentation(visibility: internal)
 public typealias LockCluster = ClusterClient<Locks>
 
@@ -42,7 +42,7 @@ extension ClusterClient where Machine == Locks {
         try await lending(work, on: #isolation) { try await claim(lock, holder, patience).acquire().run($0) }
     }
 
-    /// The form for a `@Sendable` closure, which earlier releases provided.
+    /// An overload of `withLock` that takes a `@Sendable` closure, for source compatibility with earlier releases.
     @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func withLock<Value: Sendable>(
         _ lock: String, as holder: String? = nil, waiting patience: Duration? = nil,
@@ -73,7 +73,7 @@ extension ClusterClient where Machine == Locks {
         }
     }
 
-    /// The form for a `@Sendable` closure, which earlier releases provided.
+    /// An overload of `lead` that takes a `@Sendable` closure, for source compatibility with earlier releases.
     @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func lead<Value: Sendable>(
         _ election: String, as holder: String? = nil,
@@ -91,13 +91,14 @@ extension ClusterClient where Machine == Locks {
             do { held = try await claim(election, holder, nil).acquire() } catch let error as FlotillaError
                 where hasLed && error.isWorthWaiting
             {
-                // A back-off: the cluster may be away for longer than the client tries.
+                // Wait before the next attempt. The cluster can be unavailable for longer than the timeout of one
+                // attempt.
                 try await Task.sleep(for: .seconds(1))
                 continue
             }
             hasLed = true
             do { return try await held.run(work) } catch let lost as LockLost {
-                // Another one may have been lost in the work.
+                // Rethrow the error if it refers to a different lock, which the closure acquired itself.
                 guard lost == LockLost(lock: election, token: held.token) else { throw lost }
             }
         }
@@ -119,7 +120,8 @@ extension ClusterClient where Machine == Locks {
             as: name ?? client.configuration.home?.description ?? LockHolder.thisProcess, patience: patience)
     }
 
-    /// Longer names would be cut, and two of them could become one.
+    /// Returns `name`, or throws if it is empty or longer than `limit` bytes. A longer name would be truncated, and
+    /// could then collide with another name.
     private func checked(_ name: String, _ what: String, _ limit: Int) throws(FlotillaError) -> String {
         guard (1...limit).contains(name.utf8.count) else {
             throw FlotillaError(.invalidArgument, "\(what) has \(name.utf8.count) bytes, 1 to \(limit) are possible")

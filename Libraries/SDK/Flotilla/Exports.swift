@@ -1,4 +1,4 @@
-// Who imports this module needs no other for what a client does.
+// Re-export the client's modules, so that an application only needs `import Flotilla`.
 @_exported import FlotillaClient
 @_exported import FlotillaMachine
 @_exported import FlotillaMachines

@@ -49,7 +49,7 @@ extension FlotillaClient {
         return cluster
     }
 
-    /// A cluster whose calls have spans and timings.
+    /// Returns a cluster handle that records a tracing span and a duration metric for each command and query.
     package func observedCluster<Machine: StateMachine>(
         _ name: ClusterName, running machine: String?
     ) -> ClusterClient<Machine> {

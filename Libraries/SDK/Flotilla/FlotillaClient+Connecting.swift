@@ -2,7 +2,7 @@ import FlotillaClient
 import FlotillaWire
 import ServiceLifecycle
 
-/// A client connects, and runs as a service of the application:
+/// Ways to create a client, and the conformance that lets a `ServiceGroup` manage the client's lifetime:
 ///
 /// ```swift
 /// let client = try FlotillaClient(to: "10.0.0.1:7401", "10.0.0.2:7401")
@@ -53,7 +53,7 @@ extension FlotillaClient: Service {
     ///
     /// A `ServiceGroup` stops its services in reverse order, so list the client before the services that use it.
     public func run() async throws {
-        // Cancellation is one of the two ends, and no failure.
+        // Ignore `CancellationError`, because cancellation is a normal way to stop the service.
         try? await gracefulShutdown()
         await shutdown()
     }

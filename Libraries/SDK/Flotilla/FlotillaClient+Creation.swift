@@ -5,7 +5,7 @@ import FlotillaWire
 import NIOCore
 
 extension FlotillaClient {
-    /// How many members a cluster gets if the caller names no nodes.
+    /// The number of members of a new cluster if the caller does not specify nodes.
     private static let membersByDefault = 3
 
     /// Creates a cluster if it does not exist, and returns a handle for the cluster.

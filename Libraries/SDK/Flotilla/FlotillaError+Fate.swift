@@ -39,14 +39,14 @@ extension FlotillaError {
             .compacted, .noRoom:
             return .notApplied
         case .outcomeUnknown, .halted, .internalError, .sessionExpired: return .unknown
-        // A code of a later release.
+        // The code comes from a later release, so this client cannot tell whether the command was applied.
         default: return .unknown
         }
     }
 }
 
 extension FlotillaError: LocalizedError {
-    /// Code and message, as in `description`.
+    /// The error's code and message, as in `description`.
     public var errorDescription: String? { description }
 }
 

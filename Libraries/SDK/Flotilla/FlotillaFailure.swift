@@ -57,7 +57,8 @@ extension NameError: FlotillaFailure {
     public var isRetryable: Bool { false }
 }
 
-// Application code also throws the following types, possibly after a command was applied.
+// The following error types report an unknown `fate`, because application code also throws them, possibly after a
+// command was applied.
 
 extension WireError: FlotillaFailure {
     /// Always `unknown`, because the invalid bytes may be the reply to a command.

@@ -3,26 +3,29 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// A lock that a task holds. It runs the work, watches for the loss of the lock, and gives it back.
+/// A distributed lock that a task has acquired. Runs the task's work, detects the loss of the lock, and releases the
+/// lock.
 struct HeldLock: Sendable {
-    /// How long a cancelled task waits for the cluster to take the lock back.
+    /// How long a cancelled task waits for the cluster to confirm the release of the lock.
     private static let patienceAfterCancellation = Duration.seconds(1)
 
     let claim: LockClaim
     let token: LogIndex
-    /// The life of the session when the lock was granted.
+    /// The state of the client's session when the lock was granted. The lock is lost unless that session continues
+    /// without interruption.
     let life: SessionLife
 
     private enum Outcome<Value: Sendable>: Sendable {
         case ended(Result<Value, any Error>)
         case lost(FlotillaError?)
-        /// The task was cancelled, so only the work's own end counts.
+        /// The task that watches for the loss of the lock was cancelled, so the result of the work alone decides the
+        /// outcome.
         case unwatched
     }
 
-    /// Runs the work, and gives the lock back after its end.
+    /// Runs the work, and releases the lock after the work has finished.
     ///
-    /// - Throws: `LockLost`, or what the work throws.
+    /// - Throws: `LockLost`, or the error of the work.
     func run<Value: Sendable>(_ work: @escaping @Sendable (LogIndex) async throws -> Value) async throws -> Value {
         let outcome = await claim.locks.holdingSession(stop: { claim.tell(.ended(.clientWasShutDown)) }) {
             await watch(work)
@@ -33,12 +36,13 @@ struct HeldLock: Sendable {
             throw FlotillaError.clientWasShutDown
         }
         let reply = await claim.withdraw(timeout: Task.isCancelled ? Self.patienceAfterCancellation : nil).value
-        // The client's clock does not count the time for which its host slept.
+        // The session may have expired without the client noticing, because the client's clock stops while its host is
+        // suspended.
         guard reply != .notHeld else { throw LockLost(lock: claim.lock, token: token) }
         return try result.get()
     }
 
-    /// Runs the work to its end, and cancels it if the lock is lost.
+    /// Runs the work and waits for it to finish. Cancels the work if the lock is lost.
     private func watch<Value: Sendable>(
         _ work: @escaping @Sendable (LogIndex) async throws -> Value
     ) async -> Outcome<Value> {
@@ -56,11 +60,12 @@ struct HeldLock: Sendable {
             return first ?? .lost(nil)
         }
         if case .lost = outcome { return outcome }
-        // If the process was suspended, the work may have ended before the watcher woke.
+        // Check the session again. If the process was suspended, the work may have finished before `waitForLoss` could
+        // notice the expiry.
         return await certainUntil() == nil ? .lost(nil) : outcome
     }
 
-    /// Waits until the lock is lost, or may be.
+    /// Waits until the client can no longer be sure that it holds the lock.
     private func waitForLoss<Value>() async -> Outcome<Value> {
         var events = claim.news.makeAsyncIterator()
         while let end = await certainUntil() {
@@ -72,7 +77,8 @@ struct HeldLock: Sendable {
         return .lost(nil)
     }
 
-    /// Until when the client can be sure of the lock; `nil` if it was not sure at any time since the grant.
+    /// Returns the time until which the client is sure to hold the lock, or `nil` if the session may have expired at
+    /// some point since the grant.
     private func certainUntil() async -> NIODeadline? {
         guard let later = await claim.locks.sessionLife(), life.goesOn(in: later), later.end > .now() else {
             return nil

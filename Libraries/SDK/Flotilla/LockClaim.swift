@@ -3,7 +3,7 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// What one task does to get a lock.
+/// One task's request for a distributed lock. Acquires the lock, and later releases it or withdraws the request.
 struct LockClaim: Sendable {
     private static let pause = Duration.milliseconds(50)
     private static let longPause = Duration.seconds(1)
@@ -15,14 +15,15 @@ struct LockClaim: Sendable {
     private let holder: String
     private let number: UInt64
     private let deadline: NIODeadline?
-    /// `number`, or 0 if the cluster has no tickets.
+    /// The ID under which the cluster queues this claim. Equal to `number`, or 0 if the cluster's state machine version
+    /// does not support tickets.
     private var ticket: UInt64 = 0
 
-    /// Wants a lock.
+    /// Creates a claim, and adds it to the client's local queue for the lock.
     ///
     /// - Parameters:
-    ///   - holder: what `holder(of:)` calls this task.
-    ///   - patience: how long to wait for others; `nil` for ever.
+    ///   - holder: The name that `holder(of:)` reports while this claim holds the lock.
+    ///   - patience: How long to wait for other holders, or `nil` to wait indefinitely.
     init(_ lock: String, of locks: ClusterClient<Locks>, as holder: String, patience: Duration?) {
         self.locks = locks
         self.lock = lock
@@ -32,22 +33,23 @@ struct LockClaim: Sendable {
         (number, news) = desk.enter(lock)
     }
 
-    /// Puts something into the task's own `news`.
+    /// Adds an event to this claim's `news` stream.
     func tell(_ news: LockNews) { desk.tell(news, lock, number) }
 
-    /// Has the task get `timeIsOver`. Unlike a sleeping task, the timer frees its memory when it is cancelled.
+    /// Schedules a `timeIsOver` event for this claim at `time`. Uses an event loop timer, because a cancelled timer
+    /// frees its memory and a cancelled `Task.sleep` does not.
     func wake(at time: NIODeadline) -> Scheduled<Void> {
         locks.client.eventLoop.scheduleTask(deadline: time) { tell(.timeIsOver) }
     }
 
-    // MARK: To get it
+    // MARK: Acquiring
 
-    /// Waits until the task holds the lock. If that fails, the claim is withdrawn.
+    /// Waits until the task holds the lock. Withdraws the claim on failure.
     ///
-    /// - Throws: `FlotillaError` with `timeout` if others held it for too long, or with the reason why the cluster can't be
-    ///   asked; `CancellationError`.
+    /// - Throws: `FlotillaError` with `timeout` if other holders kept the lock for too long, or with the reason why the
+    ///   request to the cluster failed. `CancellationError` if the wait is cancelled.
     func acquire() async throws -> HeldLock {
-        // A separate task, because a graceful shutdown must cancel the wait but not the caller.
+        // Wait in a separate task, because a graceful shutdown must cancel the wait but not the caller.
         let waiting = Task { try await waitUntilHeld() }
         return try await withTaskCancellationHandler {
             try await limitingAtGracefulShutdown(to: locks.client.configuration.timeout, interrupt: waiting.cancel) {
@@ -75,11 +77,11 @@ struct LockClaim: Sendable {
         }
     }
 
-    /// Others have the lock, and the task does not want to wait any longer.
+    /// Thrown when the claim's deadline passes while another holder has the lock.
     private struct TimeIsOver: Error {}
 
-    /// The error for a caller that does not get the lock. It says that nothing was done, and is `timeout` only if others
-    /// have the lock.
+    /// Converts an error for the caller of `acquire`. A resulting `FlotillaError` always has the fate `notApplied`, and
+    /// has the code `timeout` only if another holder has the lock.
     private func refusal(after error: any Error) -> any Error {
         if error is TimeIsOver {
             return FlotillaError(.timeout, "timed out waiting for lock '\(lock)', which is held by another owner")
@@ -101,24 +103,27 @@ struct LockClaim: Sendable {
         throw CancellationError()
     }
 
-    /// The cluster's reply to a claim.
+    /// The cluster's reply to a request for the lock.
     private struct Standing {
-        /// The token, if the claim holds the lock.
+        /// The fencing token if the lock was granted, or `nil` if the claim is still waiting.
         var token: LogIndex?
         var index: LogIndex
-        /// `SessionLife.session` before the cluster was asked. If the client still has that session, the claim is of it.
+        /// The value of `SessionLife.session` before the request was sent. If the client still has that session, the
+        /// claim belongs to that session.
         var session: UInt64?
     }
 
-    /// Waits until the cluster has granted the lock.
+    /// Requests the lock, and waits until the cluster has granted it.
     ///
-    /// - Parameter mayBeClaimed: becomes whether the cluster may have the claim.
+    /// - Parameter mayBeClaimed: Set to whether the cluster may have recorded the claim, in which case the caller must
+    ///   withdraw the claim after a failure.
     private func awaitGrant(_ mayBeClaimed: inout Bool) async throws -> HeldLock {
         var standing: Standing
         let session = await locks.sessionLife()?.session
         do { standing = try await ask() } catch {
             mayBeClaimed = ((error as? FlotillaError)?.fate ?? .notApplied) != .notApplied
-            // If the session has ended meanwhile, so has the claim, and the cluster has just been heard.
+            // Retry if the session was replaced during the request. The old session's claim expired with it, and the
+            // new session shows that the cluster is reachable.
             guard mayBeClaimed, session != nil, await locks.sessionLife()?.session != session else { throw error }
             standing = try await askAgain()
         }
@@ -131,13 +136,14 @@ struct LockClaim: Sendable {
                 if let life, life.session == standing.session, life.end > .now() {
                     return HeldLock(claim: self, token: token, life: life)
                 }
-                // After a failure it takes a moment until it is sure that the session goes on.
+                // The lock was granted, but the session is not yet known to be valid, as happens briefly after a
+                // failure. Wait, and ask again.
                 try await Task.sleep(for: Self.pause)
                 standing = try await askAgain()
                 continue
             }
             switch await events.next() {
-            // A message about an earlier grant may come late.
+            // Ignore a delayed message about a grant that precedes the cluster's latest reply.
             case .granted(let grant)?: if grant.index > standing.index { standing.token = grant.token }
             case .interrupted?: standing = try await askAgain()
             case .timeIsOver?: throw TimeIsOver()
@@ -148,7 +154,7 @@ struct LockClaim: Sendable {
         }
     }
 
-    /// Asks the cluster for the lock. To ask again changes nothing.
+    /// Sends the request for the lock to the cluster. The request is idempotent.
     private func ask() async throws -> Standing {
         let session = await locks.sessionLife()?.session
         let command: Locks.Command = ticket == 0 ? .acquire(lock) : .claim(lock, ticket: ticket, name: holder)
@@ -162,38 +168,40 @@ struct LockClaim: Sendable {
         }
     }
 
-    /// The same for a task that has waited before. It also waits for failures that pass.
+    /// Repeats the request for the lock, and retries after temporary failures until the claim's deadline.
     private func askAgain() async throws -> Standing {
         while true {
             do { return try await ask() } catch let error as FlotillaError where error.isWorthWaiting {
                 try Task.checkCancellation()
                 if let deadline, deadline < .now() { throw error }
-                // A back-off.
+                // Wait briefly before the retry, to avoid a busy loop.
                 try await Task.sleep(for: Self.pause)
             }
         }
     }
 
-    // MARK: To give it back
+    // MARK: Releasing
 
-    /// Gives the lock back, or stops waiting for it. That is repeated until it is certain, even if the caller is cancelled.
+    /// Releases the lock, or removes the claim from the cluster's queue. Retries in the background until the claim is
+    /// known to be removed, even if the caller is cancelled.
     ///
-    /// - Parameter timeout: for the first attempt; `nil` for the client's own.
-    /// - Returns: the first attempt, with the cluster's reply if there is one.
+    /// - Parameter timeout: The time limit for the first attempt, or `nil` for the client's timeout.
+    /// - Returns: The task of the first attempt. Its value is the cluster's reply, or `nil` if no reply arrived.
     @discardableResult
     func withdraw(timeout: Duration? = nil) -> Task<Locks.Reply?, Never> {
         Task {
             let (reply, isOver) = await tryToWithdraw(timeout: timeout)
             guard !isOver else { return reply }
             Task {
-                // A back-off, in a task that nobody cancels.
+                // Wait between retries. The sleep cannot throw, because this task is never cancelled.
                 repeat { try? await Task.sleep(for: Self.longPause) } while await !tryToWithdraw(timeout: nil).isOver
             }
             return nil
         }
     }
 
-    /// Tells the cluster. If the claim is certainly gone then, the client's next task has its turn before this returns.
+    /// Makes one attempt to remove the claim from the cluster. If no retry is needed, `isOver` is `true`, and the
+    /// client's next task that waits for the lock may already proceed.
     private func tryToWithdraw(timeout: Duration?) async -> (reply: Locks.Reply?, isOver: Bool) {
         let command: Locks.Command = ticket == 0 ? .release(lock) : .withdraw(lock, ticket: ticket)
         var reply: Locks.Reply?
@@ -201,7 +209,8 @@ struct LockClaim: Sendable {
             guard let error = error as? FlotillaError, error.fate == .applied || !error.isWorthWaiting else {
                 return (nil, false)
             }
-            // After these refusals the claim lasts as long as its session.
+            // After these errors, the cluster keeps the claim until the session expires, so keep retrying while the
+            // session exists.
             if [.forbidden, .internalError].contains(error.code), await locks.sessionLife() != nil {
                 return (nil, false)
             }

@@ -3,27 +3,29 @@ import FlotillaMachines
 import FlotillaWire
 import Synchronization
 
-/// What a task hears about the lock that it wants or holds.
+/// An event for a task that waits for a lock or holds a lock.
 enum LockNews: Sendable {
-    /// It may ask the cluster: the client's earlier tasks are in the cluster's line, or gone.
+    /// The task may now send its request to the cluster, because the client's earlier tasks for this lock are queued at
+    /// the cluster or have finished.
     case turn
     /// The cluster has granted the lock to the client's session.
     case granted(Locks.Granted)
-    /// Messages of the cluster may be lost, or the client has another session.
+    /// Messages from the cluster may have been lost, or the client has opened a new session.
     case interrupted
-    /// A time has come that the task has asked for.
+    /// A timer that the task set with `LockClaim.wake(at:)` has fired.
     case timeIsOver
-    /// The cluster tells nothing more, or the client is being shut down.
+    /// No more messages will arrive from the cluster, or the client is shutting down.
     case ended(FlotillaError)
 }
 
-/// Puts the tasks of one client in line for the locks of a cluster, in the order in which they came, and hands them the
-/// cluster's messages.
+/// Queues one client's tasks for the locks of one cluster in order of arrival, and forwards the cluster's messages to
+/// those tasks.
 ///
-/// A task with a ticket waits at the cluster, so that the order holds among all clients. A cluster of version 0 knows only
-/// one claim for each session, so there the later tasks wait here.
+/// A task with a *ticket*, which is an ID for its claim, waits in the cluster's queue, so that the order holds across
+/// all clients. State machine version 0 has no tickets and allows only one claim per session and lock, so later tasks
+/// wait in this local queue instead.
 final class LockDesk: Sendable {
-    /// A task that wants a lock or holds it.
+    /// The queue entry of a task that waits for a lock or holds the lock.
     fileprivate struct Place {
         enum Stage { case waitsHere, hasTurn, isInLine }
 
@@ -33,28 +35,28 @@ final class LockDesk: Sendable {
     }
 
     fileprivate struct State {
-        /// In the order in which they came.
+        /// The tasks that wait for or hold each lock, in order of arrival, by lock name.
         var places: [String: [Place]] = [:]
         var lastNumber: UInt64 = 0
-        /// How many places are in the cluster's line.
+        /// The number of this client's tasks that are queued at the cluster, over all locks.
         var inLine = 0
-        /// Whether the cluster's messages are being taken.
+        /// Whether a task is receiving the cluster's messages to the session.
         var isListening = false
-        /// Whether the cluster is known to have tickets.
+        /// Whether the cluster is known to support tickets, which let one session queue several claims for a lock.
         var hasTickets = false
     }
 
-    /// With so many tasks in the cluster's lines, only the first task of each lock joins them. So one client does not use up
-    /// the cluster's room for claims.
+    /// When this many tasks are queued at the cluster, only the first task for each lock may send its request. The
+    /// limit keeps one client from exhausting the cluster's capacity for claims.
     fileprivate static let inLineMax = 256
 
     private let state = Mutex(State())
 
-    // MARK: Tasks
+    // MARK: Local tasks
 
-    /// A task wants a lock. It is told when it has its turn.
+    /// Adds a task to the local queue of a lock. The task receives `turn` when it may send its request to the cluster.
     ///
-    /// - Returns: its number, and what it is told from now on.
+    /// - Returns: The number that identifies the task, and the stream of the task's events.
     func enter(_ lock: String) -> (number: UInt64, news: AsyncStream<LockNews>) {
         let (news, inbox) = AsyncStream.makeStream(of: LockNews.self)
         let number = state.withLock { state in
@@ -66,7 +68,7 @@ final class LockDesk: Sendable {
         return (number, news)
     }
 
-    /// The cluster has a task's claim with a ticket, so the next task may ask.
+    /// Records that the cluster has queued a task's claim, so that the next local task may send its request.
     func noteInLine(_ lock: String, _ number: UInt64) {
         state.withLock { state in
             guard let position = state.position(of: number, at: lock) else { return }
@@ -76,7 +78,7 @@ final class LockDesk: Sendable {
         }
     }
 
-    /// A task has nothing to do with a lock any more, and the cluster has no claim of it.
+    /// Removes a task from the local queue of a lock. The cluster must no longer have a claim of the task.
     func leave(_ lock: String, _ number: UInt64) {
         state.withLock { state in
             guard let position = state.position(of: number, at: lock) else { return }
@@ -86,18 +88,18 @@ final class LockDesk: Sendable {
         }
     }
 
-    /// Tells one task.
+    /// Sends an event to the task with the given number.
     func tell(_ news: LockNews, _ lock: String, _ number: UInt64) {
         state.withLock { state in
             _ = state.position(of: number, at: lock).map { state.places[lock]?[$0].inbox.yield(news) }
         }
     }
 
-    // MARK: The cluster
+    // MARK: Messages from the cluster
 
-    /// Takes the cluster's messages to the client's session from now on, unless that is being done.
+    /// Starts receiving the cluster's messages to the client's session, unless a task already receives them.
     ///
-    /// - Throws: `FlotillaError` when no session could be opened.
+    /// - Throws: `FlotillaError` if no session could be opened.
     func listen(to locks: ClusterClient<Locks>) async throws(FlotillaError) {
         guard !state.withLock({ $0.isListening }) else { return }
         let (_, messages) = try await locks.messages()
@@ -108,7 +110,8 @@ final class LockDesk: Sendable {
         if isFirst { Task { await receiveMessages(messages) } }
     }
 
-    /// Whether the cluster runs a version with tickets. It is asked until it does.
+    /// Returns whether the cluster's state machine version supports tickets, which let one session queue several claims
+    /// for a lock. Only a positive result is cached.
     func hasTickets(_ locks: ClusterClient<Locks>) async throws -> Bool {
         if state.withLock({ $0.hasTickets }) { return true }
         var unobserved = locks
@@ -127,7 +130,8 @@ final class LockDesk: Sendable {
                 hear(message)
                 end = .clientWasShutDown
             } catch {
-                // One that can't be read is followed by others; the end of the cluster is not.
+                // Keep reading, because the sequence continues after a message that cannot be decoded. If the sequence
+                // finishes next, this error is the reason.
                 end = error
             }
         }
@@ -137,14 +141,16 @@ final class LockDesk: Sendable {
         state.withLock { state in
             switch message {
             case .message(let granted, _):
-                // Only the task that has its turn can have a claim without a ticket.
+                // A grant with ticket 0 comes from a cluster without tickets. It belongs to the only task that has been
+                // allowed to send a request.
                 let place = state.places[granted.lock]?.first {
                     granted.ticket == 0 ? $0.stage == .hasTurn : $0.number == granted.ticket
                 }
                 place?.inbox.yield(.granted(granted))
             case .interrupted: state.tellAskers(.interrupted)
             case .sessionChanged:
-                // It may be another cluster of the same name.
+                // Check for ticket support again, because the new session may belong to a different cluster with the
+                // same name.
                 state.hasTickets = false
                 state.tellAskers(.interrupted)
             case .applied: break
@@ -166,7 +172,7 @@ extension LockDesk.State {
         places[lock]?.firstIndex { $0.number == number }
     }
 
-    /// Gives the turn to the first task that is not in the cluster's line.
+    /// Allows the first task that is not yet queued at the cluster to send its request, subject to `inLineMax`.
     fileprivate mutating func passTurn(at lock: String) {
         guard let position = places[lock]?.firstIndex(where: { $0.stage != .isInLine }),
             places[lock]?[position].stage == .waitsHere, position == 0 || inLine < LockDesk.inLineMax
@@ -175,7 +181,7 @@ extension LockDesk.State {
         places[lock]?[position].inbox.yield(.turn)
     }
 
-    /// Tells the tasks that may have asked the cluster.
+    /// Sends an event to every task that may have sent a request to the cluster.
     fileprivate func tellAskers(_ news: LockNews) {
         for places in places.values {
             for place in places.prefix(while: { $0.stage != .waitsHere }) { place.inbox.yield(news) }

@@ -16,7 +16,8 @@ public struct LockHolder: Equatable, Sendable {
     /// The holder's name, or `nil` if its client or the cluster is older than release 0.3.
     public let name: String?
 
-    /// The host and the number of this process. `ProcessInfo.hostName` could wait for a name server.
+    /// The default holder name, `host:pid`. Uses `gethostname`, because `ProcessInfo.hostName` can block on a DNS
+    /// lookup.
     static let thisProcess: String = {
         var bytes = [UInt8](repeating: 0, count: 256)
         _ = bytes.withUnsafeMutableBytes {

@@ -1,13 +1,14 @@
 import FlotillaClient
 import FlotillaWire
 
-/// Repeats a call for as long as its cluster is out of reach.
+/// Repeats a call, without a time limit, for as long as the call fails with a temporary error such as an unreachable
+/// cluster.
 package nonisolated(nonsending) func persistently<Value>(
     _ call: nonisolated(nonsending) () async throws -> Value
 ) async throws -> Value {
     while true {
         do { return try await call() } catch let error as FlotillaError where error.isWorthWaiting {
-            // A back-off, since some errors come at once.
+            // Wait before the retry, because some errors are returned immediately and would cause a busy loop.
             try await Task.sleep(for: .milliseconds(250))
         }
     }

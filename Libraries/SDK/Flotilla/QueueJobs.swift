@@ -11,7 +11,8 @@ public struct QueueJobs: AsyncSequence, Sendable {
 
     /// An iterator over jobs. When the iterator is released, the queue redelivers its unsettled jobs.
     public struct Iterator: AsyncIteratorProtocol {
-        /// A loop over messages, as long as its iterator is there. Jobs that outlive the loop don't hold it.
+        /// Stops the queue consumer when the iterator is released. Jobs do not retain this object, so the consumer
+        /// stops even if a job outlives the loop.
         private final class Loop: Sendable {
             let consumer: QueueConsumer
             init(_ consumer: QueueConsumer) { self.consumer = consumer }
@@ -41,7 +42,8 @@ public struct QueueJobs: AsyncSequence, Sendable {
             } catch is CancellationError { return nil }
         }
 
-        /// `nil` at a graceful shutdown.
+        /// Returns the iterator's consumer, and subscribes to the queue on the first call. Returns `nil` if a graceful
+        /// shutdown interrupts the subscription.
         private mutating func begun() async throws -> Loop? {
             if let loop { return loop }
             guard (1...Int(Queue.Settings.prefetchMax)).contains(prefetch) else {

@@ -4,14 +4,16 @@ import Metrics
 import Synchronization
 import Tracing
 
-/// Spans and timers of what a client's tasks wait for, by the conventions of OpenTelemetry for databases.
+/// Records tracing spans and duration metrics for a client's operations, following OpenTelemetry's conventions for
+/// databases.
 ///
-/// Each command and query is a span of the kind `client`, and is timed by `db.client.operation.duration`. Both go to what the
-/// process has bootstrapped before the client was asked for its first cluster; where that is nothing, they cost nothing.
+/// Each command and query is a span of the kind `client`, and is timed by `db.client.operation.duration`. The data goes
+/// to the tracing and metrics backends that the process bootstrapped before the client created its first cluster
+/// handle. Without backends, there is no overhead.
 final class Telemetry: Sendable {
     private static let system = "flotilla"
 
-    /// What a timer is for.
+    /// The dimensions that identify a cached timer.
     private struct TimerKey: Hashable {
         var operation: String
         var error: String
@@ -28,12 +30,13 @@ final class Telemetry: Sendable {
         self.metrics = metrics is NOOPMetricsHandler ? nil : metrics
     }
 
-    /// What tells of a cluster's operations; `nil` where nobody wants to know.
+    /// Returns an observer that records a cluster's operations, or `nil` if neither tracing nor metrics are
+    /// bootstrapped.
     func observer() -> (any OperationObserver)? {
         tracer == nil && metrics == nil ? nil : Observer(telemetry: self, operation: nil)
     }
 
-    /// Counts a watch that has fallen behind the history of its tree.
+    /// Increments the counter of watches that failed because the tree had compacted changes that they had not read yet.
     func countCompactedWatch(of cluster: ClusterName) {
         guard let metrics else { return }
         Counter(
@@ -42,7 +45,7 @@ final class Telemetry: Sendable {
         ).increment()
     }
 
-    /// Begins an operation.
+    /// Starts the span and the duration measurement of an operation.
     fileprivate func begin(_ operation: String, on cluster: ClusterName) -> Observed {
         let span = tracer?.startSpan("\(operation) \(cluster)", ofKind: .client)
         span?.updateAttributes { attributes in
@@ -53,7 +56,8 @@ final class Telemetry: Sendable {
         return Observed(telemetry: self, operation: operation, span: span)
     }
 
-    /// The timer of an operation. All have the same names of dimensions, as Prometheus wants it.
+    /// Records the duration of an operation. `error` is empty on success, because Prometheus requires all series of a
+    /// metric to have the same label names.
     fileprivate func record(_ duration: Duration, of operation: String, error: String) {
         guard let metrics else { return }
         let timer = timers.withLock { timers in
@@ -72,10 +76,10 @@ final class Telemetry: Sendable {
     }
 }
 
-/// Tells of the operations on one cluster.
+/// Reports the commands and queries of one cluster handle to `Telemetry`.
 private struct Observer: OperationObserver {
     let telemetry: Telemetry
-    /// What they are called; `nil` for what they are called by `ClusterClient`.
+    /// The operation name for spans and metrics, or `nil` for the default names `query` and `process`.
     var operation: String?
 
     func begin(isQuery: Bool, on cluster: ClusterName) -> any ObservedOperation {
@@ -83,7 +87,7 @@ private struct Observer: OperationObserver {
     }
 }
 
-/// An operation that goes on.
+/// The span and the start time of an operation in progress.
 private struct Observed: ObservedOperation {
     let telemetry: Telemetry
     let operation: String
@@ -107,7 +111,8 @@ extension FlotillaClient {
 }
 
 extension ClusterClient {
-    /// The same cluster, whose operations have a name of their own in spans and metrics.
+    /// Returns a copy of this handle that reports its commands and queries under the name `operation` in spans and
+    /// metrics.
     func observed(as operation: String) -> Self {
         guard var observer = observer as? Observer else { return self }
         observer.operation = operation

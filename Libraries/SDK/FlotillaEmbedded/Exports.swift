@@ -1,12 +1,13 @@
-// A program that embeds a node needs no `import Flotilla`: this module also brings what that one has.
+// Re-export the client API, so that an application that embeds a node does not need `import Flotilla`.
 //
-// These modules have no names that such a program is likely to use for something else.
+// The following modules are exported whole, because their names are unlikely to conflict with an application's names.
 @_exported import FlotillaClient
 @_exported import FlotillaMachine
 @_exported import FlotillaNode
 
-// Others have some: `Counter` is also a type of swift-metrics, and `ClientRequest` one of gRPC. So their types are exported one by
-// one. The members that a module adds to types of others, such as `put` and `get`, come with any of its types.
+// These types are exported individually, because their modules also contain names that other libraries use: `Counter`
+// (swift-metrics) and `ClientRequest` (gRPC). Exporting any type of a module also exports that module's extensions,
+// such as `put` and `get`.
 @_exported import protocol Flotilla.ByteContent
 @_exported import protocol Flotilla.ByteConvertible
 @_exported import typealias Flotilla.FencingToken

@@ -3,17 +3,19 @@ import FlotillaNode
 import FlotillaWire
 import Metrics
 
-/// Passes what a node counts on to the program's metrics system, under the names that `flotilla-exporter` uses.
+/// Publishes an embedded node's metrics through swift-metrics, under the same names that `flotilla-exporter` uses.
 struct NodeMetrics {
     private static let interval = Duration.seconds(10)
 
     private let store: ClusterName
     private let factory: any MetricsFactory
-    /// By their labels, with what was counted at the last report.
+    /// The counters by metric name, each with the node's total at the last report.
     private var counters: [String: (counter: Counter, count: UInt64)] = [:]
     private var gauges: [String: Gauge] = [:]
 
-    /// - Returns: `nil` if the program has set up no metrics system.
+    /// Creates a publisher for the node that hosts `store`.
+    ///
+    /// - Returns: `nil` if the application has not bootstrapped a metrics backend.
     init?(of store: ClusterName, factory: any MetricsFactory = MetricsSystem.factory) {
         guard !(factory is NOOPMetricsHandler) else { return nil }
         self.store = store
@@ -24,7 +26,7 @@ struct NodeMetrics {
     static func report(_ node: FlotillaNode, of store: ClusterName, through client: FlotillaClient) async {
         guard var metrics = NodeMetrics(of: store), let address = try? await node.address() else { return }
         while !Task.isCancelled {
-            // A node that is too busy to answer is asked again.
+            // Ignore a failed request, for example to an overloaded node. The next interval tries again.
             if let overview = try? await client.overview(at: address) { metrics.record(overview) }
             try? await Task.sleep(for: interval)
         }
@@ -41,7 +43,7 @@ struct NodeMetrics {
     }
 
     private mutating func record(_ value: NamedValue, prefix: String, _ dimensions: [(String, String)]) {
-        // A state machine can give its values any name.
+        // Replace characters that are invalid in a metric name, because a state machine can give its values any name.
         let name = String(value.name.map { $0.isASCII && ($0.isLetter || $0.isNumber) ? $0 : "_" })
         if name.hasSuffix("_total") {
             count(value.value, as: prefix + name, dimensions)
@@ -55,7 +57,7 @@ struct NodeMetrics {
     private mutating func count(_ count: UInt64, as label: String, _ dimensions: [(String, String)]) {
         var (counter, last) =
             counters[label] ?? (Counter(label: label, dimensions: dimensions, factory: factory), 0)
-        // A server that was stopped and started counts from zero.
+        // A lower total means that the member was restarted and counts from zero again.
         if count < last { last = 0 }
         counter.increment(by: Int64(clamping: count - last))
         counters[label] = (counter, count)

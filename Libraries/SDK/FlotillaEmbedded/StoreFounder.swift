@@ -5,38 +5,41 @@ import Logging
 import NIOCore
 import ServiceLifecycle
 
-/// Sees to it that a node has its store: the one on its disk, or that of the others, or a new one that all begin together.
+/// Ensures at startup that an embedded node hosts a member of the store. Uses the member in the node's data directory,
+/// joins the store of the other nodes, or creates a new store together with them.
 struct StoreFounder: Sendable {
     let id: ClusterName
     let machine: String
     let settings: ByteBuffer
-    /// A client of the node itself, and the address at which it reaches it.
+    /// A client of the local node. `door` is the address at which this client reaches the node.
     let client: FlotillaClient
     let door: NodeAddress
-    /// Where the others reach the node.
+    /// The address at which other nodes reach this node.
     let own: NodeAddress
-    /// All nodes that begin the store, in the order of their addresses, so that each knows the same one as the first.
+    /// The addresses of all nodes of the store, sorted so that every node agrees on the first node, which creates a new
+    /// store.
     let all: [NodeAddress]
     let logger: Logger
 
-    /// How long nothing is tried after something was missing.
+    /// The pause between attempts to find, join or create the store.
     private static let pause = Duration.milliseconds(500)
-    /// How often the log says what is missing while that stays the same.
+    /// The interval at which an unchanged reason for waiting is logged again.
     private static let reminder = Duration.seconds(60)
 
-    /// Returns once the node has the store.
+    /// Waits until the node hosts a member of the store, and joins or creates the store if necessary.
     ///
-    /// - Throws: `FlotillaError` with `invalidArgument` when it can't have it as things are.
+    /// - Throws: `FlotillaError` with `invalidArgument` if the node's configuration conflicts with the existing store
+    ///   or with other nodes.
     func run() async throws {
         var last: (missing: String, at: ContinuousClock.Instant)?
         while let missing = try await findMissing() {
-            // The client ends first, and the node can't be asked any more.
+            // Stop at a graceful shutdown, because the client is shut down first and can no longer query the node.
             guard !Task.isShuttingDownGracefully else { return }
             if last.map({ $0.missing != missing || $0.at + Self.reminder <= ContinuousClock.now }) ?? true {
                 logger.notice("waiting for store \(id): \(missing)")
                 last = (missing: missing, at: ContinuousClock.now)
             }
-            // A back-off: nothing is waited for but time.
+            // Back off before the next attempt. There is no event to wait for.
             try await Task.sleep(for: Self.pause)
         }
     }
@@ -47,9 +50,9 @@ struct StoreFounder: Sendable {
         }
     }
 
-    /// Does what can be done next.
+    /// Performs the next possible step towards hosting a member of the store.
     ///
-    /// - Returns: what is missing; `nil` once the node has the store.
+    /// - Returns: A description of what the node is waiting for, or `nil` once the node hosts a member.
     private func advance() async throws -> String? {
         let here = try await client.overview(at: door)
         let server = here.servers.first { $0.cluster == id && $0.state != "lost" }
@@ -57,14 +60,16 @@ struct StoreFounder: Sendable {
             throw FlotillaError(
                 .invalidArgument, "store \(id) has the state machine \(server.machine), and not \(machine)")
         }
-        // One without a vote may have been made for a change of members that never came about.
+        // A non-voter is not sufficient, because it may have been created for a membership change that was never
+        // committed.
         if let server, server.state != "nonVoter" {
             if server.state == "removed" { logger.warning("node \(here.node.name) was removed from store \(id)") }
             return nil
         }
         guard server != nil || !here.mayHave(id) else { return "its data on node \(here.node.name) is corrupted" }
         let answers = await askOthers()
-        // Nodes that have not answered count as `silent` below, and keep a new store from starting.
+        // Failed requests can be ignored here. They are collected in `silent` below, where they prevent the creation of
+        // a new store.
         let others = answers.compactMap { try? $0.state.get() }
         for other in others where other.node.id == here.node.id || other.node.name == here.node.name {
             throw FlotillaError(.invalidArgument, "another address than \(own) leads to a node \(here.node.name) too")
@@ -83,7 +88,7 @@ struct StoreFounder: Sendable {
         return try await begin(with: answers, here.node)
     }
 
-    // MARK: A new store
+    // MARK: Creating a store
 
     private func begin(with others: [Answer], _ here: Hello.Node) async throws -> String? {
         var nodes = [here.name]
@@ -97,19 +102,19 @@ struct StoreFounder: Sendable {
         return nil
     }
 
-    /// What a node has said of what it has.
+    /// Another node's report of whether it may host the store, or the error of the request.
     private struct Answer: Sendable {
         var address: NodeAddress
         var state: Result<(node: Hello.Node, mayHaveStore: Bool), FlotillaError>
 
-        /// Why there is no answer.
+        /// A description of why the request to the node failed, or `nil` if the node responded.
         var silence: String? {
             guard case .failure(let error) = state else { return nil }
             return error.message.contains("\(address)") ? error.message : "\(address): \(error.message)"
         }
     }
 
-    /// Asks all others at once.
+    /// Asks all other nodes concurrently whether they host the store.
     private func askOthers() async -> [Answer] {
         await withTaskGroup(of: Answer.self) { group in
             for address in all where address != own {
@@ -122,13 +127,14 @@ struct StoreFounder: Sendable {
 
     private func ask(_ address: NodeAddress) async -> Answer {
         do {
-            // One that is not there is asked again soon.
+            // Use a short timeout, because an unreachable node is asked again in the next attempt.
             let found = try await withStore(at: address, patience: .seconds(2)) { store in
                 do {
                     _ = try await store.locallyKnownMembers()
                     return (node: store.node, mayHaveStore: true)
                 } catch let error as FlotillaError where error.code != .timeout {
-                    // Only the overview shows what is stopped or damaged. With many clusters, it is too long for a slow link.
+                    // Fall back to the node's overview, which also shows stopped and corrupted members. The overview is
+                    // not tried first, because with many clusters it is too large for a slow network.
                     return (node: store.node, mayHaveStore: try await store.client.overview(at: address).mayHave(id))
                 }
             }
@@ -139,7 +145,8 @@ struct StoreFounder: Sendable {
         }
     }
 
-    /// Looks at the store from another node, over connections of its own: what is known of it there holds for nobody else yet.
+    /// Runs `body` with a temporary client of the node at `address`. A separate client is used, so that what it learns
+    /// about the other node's store does not affect the service's own client.
     private func withStore<Value: Sendable>(
         at address: NodeAddress, patience: Duration = .seconds(5), _ body: (Store) async throws -> Value
     ) async throws -> Value {
@@ -158,9 +165,10 @@ struct StoreFounder: Sendable {
         }
     }
 
-    // MARK: The store of the others
+    // MARK: Joining an existing store
 
-    /// Has the store that others have take this node in.
+    /// Adds this node to the store that the nodes at `owners` host. Returns a description of what the node is waiting
+    /// for, or `nil` if nothing remains to do.
     private func join(_ owners: [NodeAddress], _ here: Hello.Node) async throws -> String? {
         var found: [(owner: NodeAddress, store: Located)] = []
         var reasons: [String] = []
@@ -186,7 +194,8 @@ struct StoreFounder: Sendable {
 
     private func join(_ store: Store, _ there: Located, _ here: Hello.Node) async throws -> String? {
         let cluster = store.client.cluster(id, of: KeyValue.self)
-        // The owner may not know yet that an earlier attempt has replaced a member. Then the new one would be removed.
+        // Ask the leader for the members. The contacted node may not know yet that an earlier attempt replaced a
+        // member, and its outdated list would cause the new member to be removed.
         let members = try await cluster.members().configuration.members
         let namesake = members.first { $0.id.node == here.name }
         if let namesake, namesake.nodeID == here.id {
@@ -199,12 +208,13 @@ struct StoreFounder: Sendable {
                     here.name, to: member.id.node, at: member.address,
                     timeout: isLeader ? Duration.seconds(5) : Duration.seconds(1))
             } catch  where !isLeader {
-                // It is down, and will be told by the others.
+                // Ignore the error. The member's node is down, and will learn of this node from the other nodes.
             }
         }
         if let namesake {
             try await checkThatGone(namesake)
-            // The leaders of the store and of all other clusters replace their members then.
+            // Declare the old data directory lost, so that the leaders of the store and of all other clusters replace
+            // this node's members.
             do { try await client.rebuildNode(here.name) } catch let error as FlotillaError
                 where error.code == .invalidArgument
             {
@@ -216,7 +226,8 @@ struct StoreFounder: Sendable {
         return "its other members bring this node up to date"
     }
 
-    /// A member with this node's name is left from a disk that was lost, unless another node has the name.
+    /// Throws if another running node hosts `member`, which has this node's name. Otherwise the member is assumed to
+    /// belong to this node's lost data directory.
     private func checkThatGone(_ member: Member) async throws {
         guard member.address != own,
             let node = try? await withStore(at: member.address, { $0.node }), node.id == member.nodeID
@@ -226,8 +237,8 @@ struct StoreFounder: Sendable {
 }
 
 extension NodeOverview {
-    /// Whether the node has anything of a cluster, be it stopped or damaged. What is too damaged to tell whose it was may be the
-    /// cluster's.
+    /// Returns whether the node may have data of the cluster, including a stopped or corrupted member. Data that is too
+    /// corrupted to identify counts as possibly belonging to the cluster.
     fileprivate func mayHave(_ cluster: ClusterName) -> Bool {
         let lost = values.first { $0.name == "lost_servers" }?.value ?? 0
         return servers.contains { $0.cluster == cluster } || lost > UInt64(servers.filter { $0.state == "lost" }.count)

@@ -5,7 +5,8 @@ import FlotillaNode
 import Logging
 import NIOCore
 
-/// The initializers without `client`, which programs may name.
+/// Overloads of the initializers without the `client` parameter, for source compatibility with code that refers to them
+/// by their full names.
 extension StoreService {
     @_disfavoredOverload @_documentation(visibility: internal)
     public convenience init(

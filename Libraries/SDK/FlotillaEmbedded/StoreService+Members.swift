@@ -34,12 +34,12 @@ extension StoreService {
         try await store.join(other, timeout: timeout)
     }
 
-    /// Removes this node's member from the store, and deletes its data. **If it is the only member, all data of the store is
-    /// deleted.** Its members of other clusters stay.
+    /// Removes this node's member from the store, and deletes the member's data. **If it is the only member, all data
+    /// of the store is deleted.** The node's members of other clusters are not affected.
     ///
-    /// The node then has no store until it calls `join`, or until its next start.
+    /// The node then has no store until you call `join` or restart the node.
     ///
-    /// - Throws: as `Store.reset`.
+    /// - Throws: The errors of `Store.reset`.
     public func reset(timeout: Duration? = nil) async throws {
         try await store().reset(timeout: timeout)
         wasReset.store(true, ordering: .relaxed)

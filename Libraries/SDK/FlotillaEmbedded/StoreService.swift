@@ -24,7 +24,8 @@ import Synchronization
 ///
 /// If you have bootstrapped swift-metrics, the node publishes its metrics every 10 seconds.
 public final class StoreService: Service {
-    /// A client of the store, and of all other clusters of its nodes. It works while the service runs.
+    /// A client for the store and for all other clusters of the fleet. The client is usable only while the service
+    /// runs.
     public let client: FlotillaClient
     /// The name of the store, and of its cluster.
     public let id: ClusterName
@@ -33,7 +34,7 @@ public final class StoreService: Service {
     let founder: StoreFounder
     /// Whether `reset` has deleted the node's store.
     let wasReset = Atomic(false)
-    /// Why the node can't have the store, once that has ended the service.
+    /// The error that prevented the node from hosting the store and stopped the service, if any.
     private let refusal = Mutex<(any Error)?>(nil)
     private let machines: MachineRegistry
 
@@ -66,7 +67,8 @@ public final class StoreService: Service {
         try machines.checkNames()
         let (configuration, own, all) = try Self.place(
             at: address, among: addresses ?? [address], in: directory, configure)
-        // The program may have passed on these variables itself.
+        // Warn about Flotilla environment variables that have no effect, except for those whose values the application
+        // has passed in itself.
         let taken = [configuration.certsDirectory, configuration.accessFile, configuration.tls?.rawValue, directory]
         let environment = ProcessInfo.processInfo.environment.filter { !taken.contains($0.value) }
         for note in VariableReader.storeService.notes(on: environment) { logger.warning("\(VisibleText.line(note))") }
@@ -76,7 +78,7 @@ public final class StoreService: Service {
         var client = client
         if client.logger.handler is SwiftLogNoOpLogHandler {
             client.logger = logger
-            // The node logs connections and leaders itself.
+            // Log only warnings and errors, because the node already logs connection events and leader changes.
             client.logger.logLevel = max(logger.logLevel, .warning)
         }
         client.home = client.home ?? configuration.name
@@ -106,9 +108,10 @@ public final class StoreService: Service {
             machines: machines, handlers: handlers, logger: logger, client: client, configure: configure)
     }
 
-    /// Makes the configuration of the node.
+    /// Validates the addresses and builds the node's configuration.
     ///
-    /// - Returns: also its address and those of all nodes, with the port that the system has chosen.
+    /// - Returns: The configuration, the node's own address, and the addresses of all nodes. Port 0 is replaced with
+    ///   the port that the system has chosen.
     private static func place(
         at address: String, among addresses: [String], in directory: String,
         _ configure: (inout NodeConfiguration) -> Void
@@ -141,7 +144,8 @@ public final class StoreService: Service {
             throw FlotillaError(
                 .invalidArgument, "a node of a store with several nodes must listen on a fixed port, not port 0")
         }
-        // If the program names its nodes itself, the names of the others are known only once they have answered.
+        // Derive the peers' names from their addresses only if this node uses its default name. If the application
+        // chooses node names, the peers' names are unknown until the peers respond.
         if configuration.name == (try name(own)), configuration.peers.isEmpty {
             configuration.peers = try all.filter { $0 != own }.map { (try name($0), $0) }
         }
@@ -177,7 +181,7 @@ public final class StoreService: Service {
     ///   `FlotillaError` if the node cannot listen, or its store conflicts with the other nodes. Both types conform to
     ///   `FlotillaFailure`.
     public func run() async throws {
-        // Detached, because the service group would stop the node before the client.
+        // Use a detached task, so that the service group's graceful shutdown does not stop the node before the client.
         let running = Task.detached { [node] in try await node.run() }
         try await withThrowingTaskGroup(of: Bool.self) { group in
             group.addTask {
@@ -185,7 +189,7 @@ public final class StoreService: Service {
                 return true
             }
             group.addTask { [client] in
-                // An error means that the task was cancelled, which ends the service too.
+                // Ignore the error, which means that the task was cancelled. Cancellation also shuts the service down.
                 try? await gracefulShutdown()
                 await client.endSessions(timeout: .seconds(1))
                 await client.shutdown()
@@ -193,12 +197,13 @@ public final class StoreService: Service {
                 return false
             }
             group.addTask { [self] in
-                // If the node can't serve, the first task throws the reason.
+                // Ignore a failure to start the node here, because the group's first task throws that error.
                 guard (try? await node.address()) != nil else { return false }
                 do { try await founder.run() } catch is CancellationError {
-                    // The service ends before the node has the store.
+                    // The service was stopped before the node had a store, which is not an error.
                 } catch {
-                    // Before the node stops: other services see that first, and their errors would hide this one.
+                    // Log the error before the node stops. Other services notice the stop first, and their errors would
+                    // hide this error.
                     founder.logger.error("\(error)")
                     refusal.withLock { $0 = error }
                     throw error
@@ -235,7 +240,8 @@ public final class StoreService: Service {
     private func pollForLeader() async throws {
         var nextReport = ContinuousClock.now + .seconds(10)
         while true {
-            // Throws once the node has ended.
+            // `address()` throws once the node has stopped. Report the store's error instead, if that error stopped the
+            // node.
             do { _ = try await node.address() } catch { throw refusal.withLock { $0 } ?? error }
             let obstacle: String
             do { return try await client.checkServing(id, at: founder.door) } catch let error as FlotillaError {

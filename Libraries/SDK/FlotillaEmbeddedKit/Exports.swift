@@ -1,4 +1,4 @@
-// Everything that a program with an embedded node needs, in one import.
+// Re-exports everything that an application with an embedded node needs, so that one import is enough.
 @_exported import FlotillaEmbedded
 @_exported import FlotillaKit
 

@@ -1,4 +1,4 @@
-// Everything that a client needs, in one import.
+// Re-exports everything that a client application needs, so that one import is enough.
 @_exported import FlotillaClient
 @_exported import FlotillaCoding
 @_exported import FlotillaFoundation

@@ -80,7 +80,7 @@ public final class StoreNode: Sendable {
             do { try await store.start(machine: machine, settings: settings, timeout: timeout) } catch let error
                 as FlotillaError where error.code == .noLeader
             {
-                // The other members may not be up yet.
+                // Ignore a missing leader, because the other members may not be up yet.
             }
         }
         let place = RunningStores.place(of: configuration.dataDirectory)

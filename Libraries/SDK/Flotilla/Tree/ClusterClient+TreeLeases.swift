@@ -38,7 +38,7 @@ extension ClusterClient where Machine == Tree {
         try await lending(work, on: #isolation) { try await HeldLease.grant(duration, by: self).run($0) }
     }
 
-    /// The form for a `@Sendable` closure, which earlier releases provided.
+    /// An overload of `withLease` that takes a `@Sendable` closure, for source compatibility with earlier releases.
     @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func withLease<Value: Sendable>(
         _ duration: Duration, _ work: @escaping @Sendable (Tree.Lease) async throws -> Value
@@ -67,12 +67,12 @@ extension ClusterClient where Machine == Tree {
     }
 }
 
-/// A lease that a task keeps alive.
+/// A tree lease that the client renews while a closure runs.
 struct HeldLease: Sendable {
     let tree: ClusterClient<Tree>
     let lease: Tree.Lease
     private let duration: Duration
-    /// When the grant was sent.
+    /// The time just before the command that grants the lease was sent.
     private let start = ContinuousClock.now
 
     private init(_ wanted: Duration, of tree: ClusterClient<Tree>) {
@@ -90,9 +90,12 @@ struct HeldLease: Sendable {
         }
     }
 
-    /// A grant that has waited for an election may be nearly over. It has no keys then, and ends by itself.
+    /// Asks the tree to grant the lease.
     ///
-    /// - Returns: whether the lease is fresh enough for work.
+    /// A grant that was delayed, for example by an election, may be close to expiry. The caller can abandon such a
+    /// lease, because it has no keys and expires automatically.
+    ///
+    /// - Returns: Whether more than half of the lease's duration remains.
     private func begin(by deadline: ContinuousClock.Instant) async throws -> Bool {
         guard .now < deadline else { throw FlotillaError(.timeout, "each grant has taken more than half of the lease") }
         try await tree.send(.grant(lease, seconds: duration.components.seconds), as: "grant", deadline.timeLeft)
@@ -119,20 +122,22 @@ struct HeldLease: Sendable {
         var held = self
         while true {
             do { return try await held.run(work) } catch let lost as LeaseLost {
-                // The work may have lost a lease of its own.
+                // Rethrow the error if it refers to a different lease, which the closure obtained itself.
                 guard lost.lease == held.lease else { throw lost }
             }
             held = try await persistently { try await Self.grant(duration, by: tree) }
         }
     }
 
-    /// Runs the work to its end.
+    /// Runs the work while renewing the lease, and waits for the work to finish. Cancels the work when `stop` is
+    /// raised.
     ///
-    /// - Returns: `nil` if the lease was not certain up to that end; and why a renewal has failed then.
+    /// - Returns: The result of the work. If the lease may have expired before the work finished, `nil` and the error
+    ///   of the last renewal.
     private func race<Value: Sendable>(
         _ work: @escaping @Sendable (Tree.Lease) async throws -> Value, until stop: Signal
     ) async -> (Result<Value, any Error>?, FlotillaError?) {
-        // Renewals go on while cancelled work cleans up, so they have a task of their own.
+        // Renew in a separate task, so that the renewals continue while cancelled work cleans up.
         let renewals = Task {
             defer { stop.raise() }
             return await keepAlive()
@@ -149,30 +154,33 @@ struct HeldLease: Sendable {
             for await result in group where result != nil || !Task.isCancelled { return result }
             return nil
         }
-        // In a process that was suspended, the work may end before the renewals notice the time.
+        // Compare the times explicitly. If the process was suspended, the work may finish before the renewal task
+        // notices that the lease may have expired.
         let end = ContinuousClock.now
         renewals.cancel()
         let (certainUntil, cause) = await renewals.value
         return end < certainUntil ? (result, nil) : (nil, cause)
     }
 
-    /// Renews the lease until it is no longer certain, or the task is cancelled.
+    /// Renews the lease until the lease may have expired or the task is cancelled.
     ///
-    /// - Returns: until when it was certain, and why the last renewal has failed.
+    /// - Returns: The time until which the lease was known to be valid, and the error of the last renewal if that
+    ///   renewal failed.
     private func keepAlive() async -> (ContinuousClock.Instant, FlotillaError?) {
         var cause: FlotillaError?
         var (certainUntil, next) = (start + duration * 0.8, start + duration / 4)
         // The sleep fails only if the task is cancelled.
         while (try? await Task.sleep(until: min(next, certainUntil))) != nil, .now < certainUntil {
             let sent = ContinuousClock.now
-            // Whatever has failed, it retries for as long as the lease is certain.
+            // Retry a failed renewal after any error, for as long as the lease is known to be valid.
             let reply: Tree.Reply
             do {
                 reply = try await tree.send(
                     .keepAlive([lease]), as: "keepAlive", min(certainUntil.timeLeft, .seconds(60)))
                 cause = nil
             } catch {
-                // The last attempt has little time, so its timeout would hide a refusal.
+                // Keep a `forbidden` error as the cause. The last attempt has little time, and its timeout would
+                // otherwise hide that error.
                 if cause?.code != .forbidden { cause = error as? FlotillaError }
                 next = .now + .milliseconds(100)
                 continue
@@ -183,9 +191,12 @@ struct HeldLease: Sendable {
         return (certainUntil, cause)
     }
 
-    /// - Returns: `false` if the lease had ended before.
+    /// Revokes the lease. With `isInHurry`, waits at most one second.
+    ///
+    /// - Returns: `false` if the tree reports that the lease no longer existed.
     private func revoke(isInHurry: Bool) async -> Bool {
-        // In a task of its own, since this one may be cancelled. If it fails, the lease ends by itself.
+        // Use a separate task, because the current task may be cancelled. Errors can be ignored, because the lease then
+        // expires automatically.
         let reply = try? await Task {
             try await tree.attempt(.revoke(lease), as: "revoke", isInHurry ? .seconds(1) : nil)
         }.value

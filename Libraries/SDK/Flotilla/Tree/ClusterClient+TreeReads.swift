@@ -2,7 +2,8 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// Reads of a tree. With `at:` they read an earlier revision, and throw `compacted` if that is gone.
+/// The read operations of a tree. With `at:`, a call reads an earlier revision, and throws `compacted` if that revision
+/// is no longer in the history.
 extension ClusterClient where Machine == Tree {
     /// Returns the tree's current revision.
     public func revision(timeout: Duration? = nil) async throws -> Int64 {
@@ -76,7 +77,7 @@ extension ClusterClient where Machine == Tree {
         return children.sorted()
     }
 
-    /// A revision as `Tree.Read` takes it.
+    /// Validates a revision, and converts `nil` to 0, which `Tree.Read` interprets as the current revision.
     private static func checked(_ revision: Int64?) throws(FlotillaError) -> Int64 {
         if let revision, revision < 1 { throw FlotillaError(.invalidArgument, "revisions begin at 1, not \(revision)") }
         return revision ?? 0

@@ -2,9 +2,9 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// What all calls of a tree share: refusals become errors.
+/// Helpers that send a tree's commands and queries, and convert the state machine's rejections to errors.
 extension ClusterClient where Machine == Tree {
-    /// Sends a command. Its reply may be a refusal.
+    /// Sends a command and returns the reply. Unlike `send`, does not throw if the tree rejects the command.
     func attempt(_ command: Tree.Command, as name: String, _ timeout: Duration?) async throws -> Tree.Reply {
         if case .perform(let operation) = command {
             do { try operation.check() } catch { throw FlotillaError(error) }
@@ -12,7 +12,8 @@ extension ClusterClient where Machine == Tree {
         do { return try await observed(as: name).process(command, timeout: timeout).reply } catch let error
             as FlotillaError where error.code == .replyGone
         {
-            // Only the reply tells whether the tree has refused the command.
+            // Report an unknown outcome, because only the missing reply could tell whether the tree accepted or
+            // rejected the command.
             throw FlotillaError(.outcomeUnknown, error.message)
         }
     }
@@ -36,12 +37,13 @@ extension ClusterClient {
 }
 
 extension ContinuousClock.Instant {
-    /// The timeout of a call that must end by this deadline.
+    /// The time that remains until this deadline, and at least 1 ms, for use as the timeout of a call.
     var timeLeft: Duration { max(.milliseconds(1), self - .now) }
 }
 
 extension Tree.Reply {
-    /// The error has no type, because the optimizer of Swift 6.3 would crash in async callers.
+    /// Returns the reply, or throws `FlotillaError` if the tree rejected the request. Does not use typed throws,
+    /// because the Swift 6.3 optimizer would crash in async callers.
     package func accepted() throws -> Self {
         if let refusal { throw FlotillaError(refusal) }
         return self
@@ -60,7 +62,7 @@ extension Tree.Outcome {
         return page
     }
 
-    /// Whether the conditions of a transaction have held.
+    /// Whether this is the outcome of a transaction whose conditions were all true.
     var hasSucceeded: Bool { if case .transaction(true, _) = self { true } else { false } }
 
     /// How many keys were deleted or counted.
@@ -81,10 +83,10 @@ extension TreePath {
     }
 }
 
-/// The keys of a pattern or of a range.
+/// A set of tree keys, selected by a pattern or by key ranges.
 struct TreeSelection: Sendable {
     let ranges: [Tree.KeyRange]
-    /// `nil` if all keys of the ranges are meant.
+    /// The pattern that keys in `ranges` must also match, or `nil` if all keys in the ranges are selected.
     private(set) var filter: TreePattern?
 
     init(_ ranges: [Tree.KeyRange]) { self.ranges = ranges }

@@ -61,7 +61,7 @@ extension ClusterClient where Machine == Tree {
         try await put(path, ByteBuffer(json: value), lifetime: lifetime, timeout: timeout)
     }
 
-    /// Stores a value if a condition holds, and returns whether it did.
+    /// Stores a value if a condition holds, and returns whether the value was stored.
     public func put(
         _ path: TreePath, _ value: some ByteConvertible, if condition: TreeCondition,
         lifetime: Tree.Lifetime = .forever, timeout: Duration? = nil
@@ -71,7 +71,7 @@ extension ClusterClient where Machine == Tree {
         return try await send(.perform(.transaction(transaction)), as: "put", timeout).outcome.hasSucceeded
     }
 
-    /// Stores a value as JSON if a condition holds, and returns whether it did.
+    /// Stores a value as JSON if a condition holds, and returns whether the value was stored.
     public func put(
         _ path: TreePath, json value: some Encodable, if condition: TreeCondition, lifetime: Tree.Lifetime = .forever,
         timeout: Duration? = nil

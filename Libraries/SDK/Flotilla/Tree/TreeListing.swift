@@ -28,14 +28,16 @@ public struct TreeListing: AsyncSequence, Sendable {
     public func makeAsyncIterator() -> Iterator { Iterator(listing: self) }
 }
 
-/// Reads a selection page by page. The first answer fixes the cluster and the revision.
+/// Reads the selected keys of a tree one page at a time. All later pages come from the same cluster ID and revision as
+/// the first page.
 struct TreePages: Sendable {
     private(set) var tree: ClusterClient<Tree>
     private let filter: TreePattern?
     private let content: Tree.Read.Content
     private let pageLimit: Int
     private var unread: [Tree.KeyRange]
-    /// 0 until it is fixed.
+    /// The revision that is being read. If the caller specified no revision, the value is 0 until the first page
+    /// arrives.
     private(set) var revision: Int64
     var branchOffset: Int?
 
@@ -47,7 +49,7 @@ struct TreePages: Sendable {
         (filter, unread) = (selection.filter, selection.ranges)
     }
 
-    /// The next page, which may be empty; `nil` after the last.
+    /// Reads the next page, which may be empty. Returns `nil` after the last page.
     mutating func next(_ timeout: Duration?) async throws -> Tree.Page? {
         guard let range = unread.first else { return nil }
         var read = Tree.Read(range, content, at: revision, limit: pageLimit)

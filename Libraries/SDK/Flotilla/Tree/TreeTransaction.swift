@@ -10,13 +10,13 @@ import NIOCore
 public final class TreeTransaction {
     private var tree: ClusterClient<Tree>
     private let deadline: ContinuousClock.Instant
-    /// 0 until the first read.
+    /// The revision that the transaction reads, or 0 before the first read.
     private var revision: Int64 = 0
     private var conditions: [Tree.KeyRange: Tree.Condition] = [:]
-    /// The last write of each key, in the order of the first ones.
+    /// The latest pending write of each key, in the order in which the keys were first written.
     private var writes: [Tree.Operation] = []
     private var places: [Tree.Key: Int] = [:]
-    /// Whether its revision was compacted while it read.
+    /// Whether a read failed because the transaction's revision was compacted. The transaction must then be retried.
     fileprivate var isOutdated = false
     fileprivate var isOver = false
 
@@ -55,7 +55,8 @@ public final class TreeTransaction {
             isOutdated = true
             throw error
         }
-        // Tasks of one actor may read at the same time. All must use the revision of the first answer.
+        // Concurrent tasks on one actor may each have made a first read. Repeat this read if another task has already
+        // chosen a different revision.
         if revision != 0, revision != pages.revision { return try await read(selection) }
         (tree, revision) = (pages.tree, pages.revision)
         return items
@@ -86,11 +87,13 @@ public final class TreeTransaction {
         writes.append(operation)
     }
 
+    /// Sends the pending writes to the tree, on condition that nothing that the transaction read has changed.
+    ///
     /// - Returns: `false` after a conflict.
     nonisolated(nonsending) fileprivate func commit() async throws -> Bool {
         isOver = true
         guard !isOutdated, !writes.isEmpty else { return !isOutdated }
-        // A commit without time would have an unknown outcome.
+        // Do not send the commit after the deadline, because it would time out immediately with an unknown outcome.
         guard deadline > .now else { throw FlotillaError(.timeout, "the deadline has passed before the commit") }
         let commit = Tree.Transaction(if: Array(conditions.values), then: writes)
         return try await tree.send(.perform(.transaction(commit)), as: "commit", deadline.timeLeft).outcome.hasSucceeded

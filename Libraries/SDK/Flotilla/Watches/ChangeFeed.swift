@@ -3,11 +3,12 @@ import FlotillaMachines
 import FlotillaWire
 import Synchronization
 
-/// Fetches the changes of one tree for all watches of a client, for as long as there are any. A failure ends it; later watches get a new one.
+/// Fetches the changes of one tree on behalf of all watches of a client. The feed stops when it has no watches or when
+/// a request fails permanently, and later watches start a new feed.
 final class ChangeFeed: Sendable {
     typealias Wake = @Sendable () -> Void
 
-    /// The feeds of a process get equal shares of this for their buffers.
+    /// The memory limit for buffered changes, which is divided equally among all running feeds of the process.
     private static let bufferBytes = 64 << 20
     private static let runningCount = Atomic(0)
 
@@ -15,10 +16,11 @@ final class ChangeFeed: Sendable {
         var dispatcher: ChangeDispatcher
         var wakes: [Int: Wake] = [:]
         var isOver = false
-        /// Gives up the query that waits for news.
+        /// Cancels the long-polling query that is waiting for new changes, if there is such a query.
         var interrupt: (@Sendable () -> Void)?
         var failure: (any Error)?
-        /// When the leader has last shown its revision, and the time before. A reader may not have reached the last one yet.
+        /// The last two revisions that the leader confirmed as current, each with its time. The older pair is kept
+        /// because a reader may not have reached the newer revision yet.
         var confirmations: [(revision: Int64, time: ContinuousClock.Instant)] = []
     }
 
@@ -26,7 +28,10 @@ final class ChangeFeed: Sendable {
 
     init(after revision: Int64) { state = Mutex(State(dispatcher: ChangeDispatcher(after: revision))) }
 
-    /// - Returns: the number of the watch; `nil` if the feed is over.
+    /// Registers a watch. `add` adds the watch to the dispatcher, and `wake` is called when the watch may have new
+    /// changes.
+    ///
+    /// - Returns: The number of the watch, or `nil` if the feed has stopped.
     func add(_ wake: @escaping Wake, _ add: (inout ChangeDispatcher) -> Int) -> Int? {
         defer { interruptIfNeeded() }
         return state.withLock { state in
@@ -49,14 +54,17 @@ final class ChangeFeed: Sendable {
         interruptIfNeeded()
     }
 
-    /// The last known time at which the tree had no later revision than this one.
+    /// Returns the latest known time at which the tree's revision was at most `revision`.
     func lastTime(at revision: Int64) -> ContinuousClock.Instant? {
         state.withLock { $0.confirmations.last { $0.revision <= revision }?.time }
     }
 
     private func interruptIfNeeded() { state.withLock { $0.dispatcher.needsNewRequest ? $0.interrupt.take() : nil }?() }
 
-    /// - Throws: also `CancellationError`, if the dispatcher needs another request.
+    /// Sends a request for changes, and returns the reply, or `nil` after a temporary failure.
+    ///
+    /// - Throws: The poller's error, or `CancellationError` if a long-polling request was cancelled because the
+    ///   dispatcher needs to send a different request.
     private func ask(_ request: Tree.ChangeRequest, _ poller: inout ClusterPoller<Tree>) async throws -> Tree.Reply? {
         guard request.waitsForNews else { return try await poller.ask(.changes(request)) }
         let task = Task { [poller] in
@@ -87,7 +95,8 @@ final class ChangeFeed: Sendable {
             while let request = nextRequest(mayWait: waitsFrom <= .now) {
                 var reply: Tree.Reply?
                 do { reply = try await ask(request, &poller) } catch is CancellationError {
-                    // A query that was given up stays in the node for a while, so that must be rare.
+                    // Avoid long polling for one second. A cancelled query remains pending on the node for a while, so
+                    // cancellations must be rare.
                     waitsFrom = .now + .seconds(1)
                 }
                 guard let reply else { continue }

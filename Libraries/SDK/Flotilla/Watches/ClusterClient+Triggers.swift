@@ -39,7 +39,8 @@ extension ClusterClient where Machine == Tree {
     }
 }
 
-/// A trigger for the time of one lease.
+/// Runs a trigger for as long as one lease lasts: claims the trigger, passes changes to the handler, and stores the
+/// position.
 private struct TriggerRun {
     let tree: ClusterClient<Tree>
     let name: String
@@ -57,7 +58,8 @@ private struct TriggerRun {
                 try await handle(change)
                 if change.position != page.changes.last?.position { try await move(to: change.position.next) }
             }
-            // The position also moves past other keys, or that of a quiet trigger would be compacted.
+            // Also advance the position past changes to unwatched keys. Otherwise the position of a trigger with few
+            // matching changes would be compacted out of the history.
             try await move(to: page.next)
         }
     }
@@ -67,7 +69,8 @@ private struct TriggerRun {
             let reply = try await send(.claimTrigger(name, lease, on: pattern))
             if case .position(let position) = reply.outcome { return position }
             if reply.refusal?.reason != .triggerTaken { _ = try reply.accepted() }
-            // The end of the holder's lease makes no change that could be watched, so this process polls.
+            // Another process holds the trigger. Poll, because the expiry of that process's lease causes no change that
+            // could be watched.
             try await Task.sleep(for: .seconds(1))
         }
     }

@@ -3,24 +3,25 @@ import FlotillaMachine
 import FlotillaMachines
 import FlotillaWire
 
-/// Sends the queries by which a client follows a cluster, through elections and lost connections.
+/// Polls a cluster with repeated queries on behalf of a watch, and continues across elections and lost connections.
 struct ClusterPoller<Machine: StateMachine>: Sendable {
     private var cluster: ClusterClient<Machine>
     private var pace = WatchPace()
     private let start = ContinuousClock.now
     private var lastIndex = LogIndex.zero
-    /// When the last answer was asked for, if it was a consistent one.
+    /// The time at which the last successful query was sent, or `nil` if that query was not linearizable.
     private(set) var confirmedAt: ContinuousClock.Instant?
 
     init(of cluster: ClusterClient<Machine>) {
         self.cluster = cluster
-        // These queries wait by design, so their times and timeouts would spoil the application's metrics.
+        // Exclude these queries from the application's metrics. They are long polls, whose durations and timeouts would
+        // distort the metrics.
         self.cluster.observer = nil
     }
 
-    /// Asks once. Call `note` after each answer.
+    /// Sends the query once. The caller must call `note` after each result.
     ///
-    /// - Returns: `nil` if there was no answer, and asking again may help.
+    /// - Returns: The result, or `nil` after a temporary failure.
     mutating func ask(_ query: Machine.Query) async throws -> Machine.Answer? {
         let step = pace.step
         if step.pause > .zero { try await Task.sleep(for: step.pause) }
@@ -43,7 +44,8 @@ struct ClusterPoller<Machine: StateMachine>: Sendable {
         if pace.hasFoundLag { cluster.avoidLaggingMember() }
     }
 
-    /// Asks until there is an answer. Of all pollers of a client that call this for one cluster, only one waits in the node.
+    /// Repeats the query until it returns a result. Among a client's pollers that call this method for one cluster,
+    /// only one poller long-polls the node, and the others wait locally.
     mutating func askSharingTheWait(_ query: Machine.Query) async throws -> Machine.Answer {
         let shared = cluster.identity.map { cluster.client.companion("entries of \($0)") { SharedWait() } }
         let isLookout = pace.step.after == nil ? false : try await shared?.begin(after: lastIndex) ?? false

@@ -3,7 +3,7 @@ import FlotillaMachines
 import FlotillaWire
 import Synchronization
 
-/// The `ChangeFeed` that new watches of one client and tree join.
+/// Tracks the `ChangeFeed` that a client's new watches of one tree share.
 final class CurrentFeed: Sendable {
     private struct Current {
         weak var feed: ChangeFeed?
@@ -12,7 +12,7 @@ final class CurrentFeed: Sendable {
 
     private let current = Mutex(Current())
 
-    /// Adds a watch to the running feed, or starts one.
+    /// Adds a watch to the running feed, or starts a new feed if none is running for this cluster ID.
     func join(
         _ origin: WatchOrigin, _ wake: @escaping ChangeFeed.Wake, _ add: (inout ChangeDispatcher) -> Int
     ) -> (feed: ChangeFeed, number: Int) {
@@ -26,7 +26,8 @@ final class CurrentFeed: Sendable {
                 }
                 if running == nil {
                     current = Current(feed: feed, identity: origin.tree.identity)
-                    // Detached, because it serves the watches of all tasks. It ends with the last of them.
+                    // Use a detached task, because the feed serves the watches of all tasks. The task finishes when the
+                    // last watch is removed.
                     Task.detached { await feed.run(ClusterPoller(of: origin.tree)) }
                 }
                 return (feed, number)

@@ -4,7 +4,7 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// The answers to one query, as they change.
+/// A sequence that yields a query's current result, and then a new result whenever the result changes.
 public struct QueryAnswers<Machine: StateMachine>: AsyncSequence, Sendable {
     fileprivate let cluster: ClusterClient<Machine>
     fileprivate let query: Machine.Query

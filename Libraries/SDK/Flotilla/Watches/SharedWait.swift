@@ -2,24 +2,26 @@ import FlotillaClient
 import FlotillaWire
 import Synchronization
 
-/// Lets all `answers(to:)` of one client and cluster share one waiting query. One of them waits in the node for the next
-/// entry. The others wait here, where they take none of the client's slots.
+/// Lets all `answers(to:)` sequences of one client and cluster share a single long-polling query.
+///
+/// One sequence, the *lookout*, waits on the node for the next log entry. The other sequences wait locally, where they
+/// do not count towards the client's limit of operations in flight.
 final class SharedWait: Sendable {
     private struct State {
-        /// The index of the last answer to the waiting query.
+        /// The log index at which the long-polling query last returned.
         var index = LogIndex.zero
         var hasLookout = false
         var waiters: [Int: Signal] = [:]
         var lastWaiter = 0
-        /// How often the waiting query has failed for good.
+        /// The number of times that the long-polling query has failed with a permanent error.
         var failures = 0
     }
 
     private let state = Mutex(State())
 
-    /// Waits until there may be an entry after an index, or nobody else waits for one.
+    /// Waits until the log may have an entry after `index`, or until no other caller is long-polling the node.
     ///
-    /// - Returns: whether the caller is the one who waits in the node. It must call `end` then.
+    /// - Returns: `true` if the caller must now long-poll the node, and call `end` afterwards.
     func begin(after index: LogIndex) async throws -> Bool {
         let signal = Signal()
         let (number, failures) = state.withLock { state in
@@ -38,7 +40,8 @@ final class SharedWait: Sendable {
         }
     }
 
-    /// This waiter may have been woken to take over.
+    /// Removes a waiter. If no caller is long-polling, wakes another waiter, because the removed waiter may have been
+    /// woken to take over the polling.
     private func leave(_ number: Int) {
         let next = state.withLock { state in
             state.waiters[number] = nil
@@ -47,11 +50,15 @@ final class SharedWait: Sendable {
         next?.raise()
     }
 
-    /// - Parameter hasFailed: whether all should ask for themselves, since the cluster may be gone.
+    /// Records that the long-polling query has returned at `index`. Wakes all waiters if the index changed, and
+    /// otherwise one waiter to take over the polling.
+    ///
+    /// - Parameter hasFailed: Whether the query failed. All waiters then send their own query, because the cluster may
+    ///   have been deleted.
     func end(at index: LogIndex, hasFailed: Bool) {
         let woken = state.withLock { state in
             let concernsAll = index != state.index || hasFailed
-            // The index falls if a shrink has cut the log.
+            // Accept a lower index too, because a recovery with `server shrink` can truncate the log.
             state.index = index
             state.hasLookout = false
             if hasFailed { state.failures += 1 }

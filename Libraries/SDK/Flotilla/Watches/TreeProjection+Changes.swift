@@ -23,7 +23,7 @@ extension TreeProjection {
 
             /// Waits for the next batch, and returns `nil` when the sequence has finished.
             public mutating func next() async -> [Change]? {
-                // Waiting throws nothing.
+                // `try?` hides no error here, because `inbox.next()` does not throw.
                 try? await untilGracefulShutdown { [inbox] in await inbox.next() } ?? nil
             }
         }
@@ -32,7 +32,8 @@ extension TreeProjection {
         public func makeAsyncIterator() -> Iterator { Iterator(inbox: projection.makeInbox()) }
     }
 
-    /// The changes that one loop has not taken yet. Those of one path are merged, so two tables bound them.
+    /// Holds the changes that one iterator has not read yet. Changes to the same path are merged, so the inbox never
+    /// exceeds two copies of the projection's values, the old and the new.
     final class Inbox: Sendable {
         private let state = Mutex((changes: [TreePath: Change](), isOver: false))
         private let signal = Signal()

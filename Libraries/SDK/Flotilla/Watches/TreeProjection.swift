@@ -7,7 +7,7 @@ import Synchronization
 ///
 /// Create a projection with `withProjection`. A projection always shows one complete revision, which may be stale.
 public final class TreeProjection<Value: Sendable>: Sendable {
-    /// The new values of some paths; `nil` for those that have gone.
+    /// A list of paths with their new decoded values. The value is `nil` for a deleted path.
     private typealias Updates = [(path: TreePath, value: Result<Value, any Error>?)]
 
     private struct State {
@@ -19,7 +19,7 @@ public final class TreeProjection<Value: Sendable>: Sendable {
         var lastWaiter = 0
         var readers: [Reader] = []
         var isOver = false
-        /// The table has all changes that were made before this time.
+        /// `values` includes all changes that were made before this time.
         var currentAt = ContinuousClock.now
 
         mutating func updateAge() { currentAt = max(currentAt, cursor?.feed.lastTime(at: revision) ?? currentAt) }
@@ -119,7 +119,8 @@ public final class TreeProjection<Value: Sendable>: Sendable {
         }
     }
 
-    /// Replaces the table with a new listing.
+    /// Replaces the projection's values with a new listing of the tree, and returns a cursor for the subsequent
+    /// changes.
     fileprivate func load(_ timeout: Duration?) async throws -> WatchCursor {
         let start = ContinuousClock.now
         let origin = try await WatchOrigin(of: tree, timeout)
@@ -167,7 +168,7 @@ public final class TreeProjection<Value: Sendable>: Sendable {
             var changes: [Change] = []
             for (path, value) in removals + updates {
                 if !state.readers.isEmpty {
-                    // A value that fails to decode counts as none. Its error goes into `unreadable`.
+                    // Report a value that cannot be decoded as absent. The code below stores the error in `unreadable`.
                     changes.append(Change(path: path, old: state.values[path], new: try? value?.get()))
                 }
                 switch value {
@@ -200,7 +201,8 @@ extension ClusterClient where Machine == Tree {
         try await withProjection(of: pattern, decoding: { try $0.json(Value.self) }, timeout: timeout, work)
     }
 
-    /// The form for a `@Sendable` closure, which earlier releases provided.
+    /// An overload of `withProjection` that takes a `@Sendable` closure, for source compatibility with earlier
+    /// releases.
     @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func withProjection<Value: Decodable & Sendable, Output: Sendable>(
         of pattern: TreePattern, as type: Value.Type, timeout: Duration? = nil,
@@ -226,7 +228,8 @@ extension ClusterClient where Machine == Tree {
         try await lending(work, on: #isolation) { try await project(pattern, transform, timeout, $0) }
     }
 
-    /// The form for a `@Sendable` closure, which earlier releases provided.
+    /// An overload of `withProjection` that takes a `@Sendable` closure, for source compatibility with earlier
+    /// releases.
     @discardableResult @_disfavoredOverload @_documentation(visibility: internal)
     public func withProjection<Value: Sendable, Output: Sendable>(
         of pattern: TreePattern, decoding transform: @escaping @Sendable (Tree.Item) throws -> Value,

@@ -15,7 +15,7 @@ public struct TreeWatch: AsyncSequence, Sendable {
     /// An iterator over the changes of a watch.
     public struct Iterator: AsyncIteratorProtocol {
         fileprivate let cursor: WatchCursor
-        /// `nil` once the items are read.
+        /// The existing items that remain to be delivered before the changes, or `nil` if there are none.
         fileprivate var items: TreePages?
         fileprivate var changes: ArraySlice<Tree.Change> = []
 
@@ -79,7 +79,8 @@ extension ClusterClient where Machine == Tree {
     ) async throws -> TreeWatch {
         let origin = try await WatchOrigin(of: self, timeout)
         let revision = revision ?? origin.revision
-        // A revision from before a restore may be ahead. Waiting for it would skip changes without a word.
+        // Reject a future revision, which the caller may have obtained before a restore from backup. Waiting for that
+        // revision would silently skip changes.
         guard (0...origin.revision).contains(revision) else {
             throw FlotillaError(.invalidArgument, "there is no revision \(revision), the tree is at \(origin.revision)")
         }

@@ -2,15 +2,18 @@ import FlotillaClient
 import FlotillaMachines
 import FlotillaWire
 
-/// A place in the changes of a selection, for one task. It leaves its feed when it is released.
+/// One task's position in the stream of changes to selected tree keys. Releasing the cursor removes it from its
+/// `ChangeFeed`.
 package final class WatchCursor: Sendable {
     private let origin: WatchOrigin
-    /// Set if it has only some of the keys of its ranges.
+    /// The selection by which changes are filtered, or `nil` if all keys in the subscribed ranges are watched.
     private let selection: TreeSelection?
     private let signal = Signal()
     private let watch: FeedSubscription
 
-    /// - Parameter wantsProgress: whether it also gets empty pages, when only other keys have changed.
+    /// Creates a cursor for the changes to `selection`, beginning at `start`.
+    ///
+    /// - Parameter wantsProgress: Whether the cursor also returns empty pages when only other keys have changed.
     init(_ origin: WatchOrigin, _ selection: TreeSelection, from start: Tree.Position, wantsProgress: Bool) {
         self.origin = origin
         self.selection = selection.filter == nil ? nil : selection
@@ -18,7 +21,7 @@ package final class WatchCursor: Sendable {
             origin, selection.ranges, from: start, wantsProgress: wantsProgress, wake: signal.raise)
     }
 
-    /// Follows whole ranges, from the revision after the origin.
+    /// Creates a cursor for the changes to all keys in `ranges`, beginning after the revision of `origin`.
     package init(after origin: WatchOrigin, in ranges: [Tree.KeyRange]) {
         self.origin = origin
         selection = nil

@@ -57,14 +57,15 @@ public final class AsyncPipeline<Machine: StateMachine>: Sendable {
     /// The results of a pipeline's commands, in batches.
     public struct Notifications: AsyncSequence, Sendable {
         let gate: PipelineGate<Machine>
-        /// Keeps the pipeline alive, so that all open commands are notified.
+        /// Retains the pipeline, so that the results of all outstanding commands are delivered.
         let pipeline: Pipeline<Machine>
 
         /// An iterator over the batches of results.
         public struct AsyncIterator: AsyncIteratorProtocol {
             let gate: PipelineGate<Machine>
             let pipeline: Pipeline<Machine>
-            /// The next batch; `nil` once the pipeline is finished and no command is open, or if the task is cancelled.
+            /// Waits for the next batch. Returns `nil` if the task is cancelled, or once the pipeline is finished and
+            /// no command is outstanding.
             public mutating func next() async -> NotificationBatch<Machine>? { await gate.next() }
         }
 

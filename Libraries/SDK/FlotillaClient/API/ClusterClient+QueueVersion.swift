@@ -22,7 +22,8 @@ extension ClusterClient where Machine == Queue {
 }
 
 extension WireCodable {
-    /// Whether this release can decode the command. The reason for a failure is already in the leader's error.
+    /// Whether this release can decode the encoded command. The decoding error is discarded, because the leader's error
+    /// already gives the reason.
     fileprivate var isReadable: Bool {
         var bytes = ByteBuffer()
         encode(into: &bytes)

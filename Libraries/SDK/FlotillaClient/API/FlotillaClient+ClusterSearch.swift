@@ -65,7 +65,7 @@ extension FlotillaClient {
                     nodes.isEmpty ? .chosen : .named, deadline)
                 return machine
             } catch let error as FlotillaError {
-                // Another client may be starting the same cluster concurrently.
+                // Retry after these errors, because another client may be starting the same cluster concurrently.
                 guard [.clusterExists, .clusterNotFormed, .deleted].contains(error.code), hasTime(until: deadline)
                 else {
                     throw error.code == .clusterExists ? notSettled(name) : error
@@ -209,8 +209,8 @@ extension FlotillaClient {
         let down = silent.compactMap(\.name)
         var placement = Placement(on: nodes.map(\.node.name) + down, down: Set(down), zones: zones)
         let proposal = placement.place(name, size: size)
-        // Unreachable nodes matter more here: these releases do not check the name in the first election, and a node
-        // whose name is unknown cannot be given a member.
+        // Be stricter about unreachable nodes than with current releases. Earlier releases do not check the cluster's
+        // name in the first election, and a node whose name is unknown cannot be given a member.
         let isUnsure = silent.count > proposal.count / 2 || down.count < silent.count && proposal.count < size
         let obstacle =
             """

@@ -127,7 +127,7 @@ extension FlotillaClient {
         let servers = nodes.map { ServerID(cluster: name, node: $0) }
         let failures = await start(servers, deadline)
         let started = servers.filter { failures[$0] == nil }
-        // A node that did not respond is no evidence that the cluster exists.
+        // Ignore nodes that did not respond, because their errors do not show that the cluster exists.
         let hindrance = failures.values.first {
             $0.code != .unknownServer && $0.code != .unreachable && $0.code != .outcomeUnknown
         }
@@ -157,7 +157,8 @@ extension FlotillaClient {
         await withTaskGroup(of: (ServerID, FlotillaError?).self) { group in
             for server in servers {
                 group.addTask {
-                    // A node that does not answer must not use up the time for the next step.
+                    // Allow only half of the remaining time, so that an unresponsive node leaves time for the caller's
+                    // next step.
                     let patience = self.timeLeft(until: deadline) / 2
                     do { try await self.startServer(server, timeout: patience) } catch let error as FlotillaError {
                         return (server, error.code == .alreadyStarted ? nil : error)

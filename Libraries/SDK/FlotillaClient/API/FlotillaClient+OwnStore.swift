@@ -2,7 +2,8 @@ import FlotillaMachines
 import FlotillaWire
 import NIOCore
 
-/// The store of the node at the client's endpoint (`ClientConfiguration.ownStore`).
+/// Calls that wait for or check the store of the embedded node to which the client belongs
+/// (`ClientConfiguration.ownStore`).
 extension FlotillaClient {
     /// Waits until the client's node hosts its store. Returns immediately if the client does not belong to a store.
     /// Until the store exists, the node may know no other nodes, and would act as if it were the whole fleet.

@@ -76,7 +76,7 @@ extension FlotillaClient {
                 try await spread(response?.fleet(), of: own.node.id, to: connected, deadline)
                 return response != nil
             } catch let error as FlotillaError where error.code == .busy && deadline > .now() {
-                // The deletion of the node's last member is not durable yet.
+                // Retry, because `busy` means that the deletion of the node's last member is not durable yet.
                 try await pause(before: deadline)
             }
         }
@@ -119,7 +119,8 @@ extension Roster {
     func withoutRoster(_ silent: [SilentNode]) -> [SilentNode] {
         silent.filter { node in
             !nodes.contains {
-                // An endpoint may still be the address of a node that was removed from the fleet and needs no updates.
+                // Also exclude an endpoint that is the address of a removed node, because a removed node needs no
+                // updates.
                 $0.mark == .forgotten
                     ? node.name == nil && $0.address == node.address
                     : $0.zone != nil && ($0.name == node.name || $0.address == node.address)

@@ -61,7 +61,7 @@ extension FlotillaClient {
         for answer in answers {
             guard let (versions, hosted) = answer.value else { continue }
             nodes.append(UpgradeStatus.Node(name: answer.node.name, address: answer.address, versions: versions))
-            // Keeps the highest version that a member runs: others may lag behind, or have halted.
+            // Keep the highest version that any member reports, because other members may be lagging or halted.
             for cluster in hosted where clusters[cluster.id].map({ $0.isBehind(cluster) }) ?? true {
                 clusters[cluster.id] = cluster
             }

@@ -22,7 +22,8 @@ public struct QueueConsumer: AsyncSequence, Sendable {
     let queue: ClusterClient<Queue>
     fileprivate let registration: Registration
 
-    /// The consumer's entry in the shared subscription. It ends with the last copy of the consumer and its iterators.
+    /// The consumer's entry in the shared subscription. The entry is removed when the last copy of the consumer and its
+    /// iterators is released.
     fileprivate final class Registration: Sendable {
         let subscription: QueueSubscription
         let number: UInt64
@@ -89,10 +90,10 @@ public struct QueueConsumer: AsyncSequence, Sendable {
         return try await retry(ids, after: .milliseconds(Queue.milliseconds(of: delay)))
     }
 
-    /// Turns messages into dead letters, which are not delivered any more.
+    /// Turns messages into dead letters, which the queue keeps but no longer delivers.
     ///
-    /// - Returns: how many messages became dead letters.
-    /// - Throws: as `ClusterClient.process(_:timeout:)`.
+    /// - Returns: The number of messages that became dead letters.
+    /// - Throws: The errors of `ClusterClient.process(_:timeout:)`.
     @discardableResult
     public func reject(_ ids: [UInt64]) async throws -> Int { try await handBack(ids, by: Queue.Command.reject) }
 
@@ -105,14 +106,14 @@ public struct QueueConsumer: AsyncSequence, Sendable {
         try await registration.subscription.waitUntilSent()
     }
 
-    /// Does the same as `stop` for a consumer that has only looked at its messages. If it is the client's last one, the
-    /// queue does not count their deliveries.
+    /// Stops a consumer that has only inspected its messages without processing them. If this is the client's last
+    /// consumer, the queue does not increase the delivery counts of those messages.
     package func stopLooking() async throws {
         registration.subscription.state.withLock { $0.hasOnlyLooked = true }
         try await stop()
     }
 
-    /// Stops this consumer, and does not wait until the queue knows.
+    /// Stops this consumer without waiting for the queue's confirmation.
     package func leave() { registration.subscription.removeConsumer(registration.number) }
 
     /// Gives back only messages that this consumer has received, so that a prefetched message is never delayed.
@@ -123,8 +124,8 @@ public struct QueueConsumer: AsyncSequence, Sendable {
         return try await handBack(received) { Queue.Retry($0, after: delay) }
     }
 
-    /// Sends a command about those messages that this consumer still holds. After a disconnect, the queue may have
-    /// given some to another consumer of this client, which keeps them.
+    /// Sends a command for those of `ids` that this consumer still holds. After a disconnect, the queue may have
+    /// redelivered some messages to another consumer of this client, which keeps them.
     private func handBack(_ ids: [UInt64], by command: ([UInt64]) -> some WireCodable) async throws -> Int {
         let own = registration.subscription.state.withLock {
             $0.messages.beginRelease(of: ids, by: registration.number)
@@ -134,7 +135,8 @@ public struct QueueConsumer: AsyncSequence, Sendable {
     }
 
     private func send(_ command: some WireCodable, about ids: [UInt64]) async throws -> Int {
-        // The queue may deliver a message again before its answer comes. That delivery must not be released.
+        // Note the current deliveries first. The queue may redeliver a message before the reply arrives, and the
+        // consumer must keep that new delivery.
         let deliveries = registration.subscription.state.withLock { $0.messages.deliveries(of: ids) }
         guard case .done(let count) = try await queue.processNew(command) else {
             throw FlotillaError(.sessionExpired, "the queue does not know the consumer's session")
@@ -145,15 +147,16 @@ public struct QueueConsumer: AsyncSequence, Sendable {
 }
 
 extension ClusterClient where Machine == Queue {
-    /// Becomes a consumer of the queue.
+    /// Subscribes to the queue, and returns a consumer of its messages.
     ///
-    /// All consumers of a client are one consumer for the queue, and share its messages.
+    /// The queue treats all consumers of one client as a single consumer, and the client distributes the messages among
+    /// them.
     ///
     /// - Parameters:
-    ///   - prefetch: how many unsettled messages the consumers of this client may hold together, 1 to 4,096. The last
-    ///     call decides.
-    ///   - timeout: the limit for opening the client's session; `nil` for `ClientConfiguration.timeout`.
-    /// - Throws: as `ClusterClient.messages(timeout:)`, and what keeps the client from subscribing to the queue.
+    ///   - prefetch: The maximum number of unsettled messages that this client's consumers hold in total, from 1 to
+    ///     4,096. The most recent call sets the value.
+    ///   - timeout: The time limit for opening the client's session, or `nil` to use `ClientConfiguration.timeout`.
+    /// - Throws: The errors of `ClusterClient.messages(timeout:)`, or the error with which the subscription failed.
     public func consume(prefetch: UInt32, timeout: Duration? = nil) async throws -> QueueConsumer {
         let known = client.queueSubscriptions.withLock { $0[name] }
         if let registration = known.flatMap({ QueueConsumer.Registration(in: $0, prefetch: prefetch) }) {

@@ -4,19 +4,19 @@ import NIOCore
 
 /// A notification that a cluster pushes to the client's session.
 public enum SessionMessage<Machine: StateMachine>: Sendable {
-    /// A message of the state machine (`Effects.send`).
+    /// A message that the state machine sent with `Effects.send`.
     case message(Machine.Message, mark: MessageMark)
     /// A command that the state machine had appended for this session was applied.
     case applied(correlation: UInt64, index: LogIndex, reply: Machine.Reply)
-    /// Messages may be missing here: the connection or the leader has changed, or too many messages were waiting to be
-    /// taken.
+    /// Messages may have been lost at this point, because the connection or the leader changed, or too many messages
+    /// were unread.
     case interrupted
     /// The session expired and the client opened a new session. Messages to the old session are lost.
     case sessionChanged(SessionID)
 }
 
 extension SessionMessage {
-    /// Decodes a message; `nil` for an event that only concerns the client itself.
+    /// Decodes a message. Returns `nil` for an internal event that the application does not see.
     fileprivate init?(_ raw: RawSessionMessage) throws(FlotillaError) {
         switch raw {
         case .interrupted: self = .interrupted
@@ -89,13 +89,13 @@ enum RawSessionMessage: Sendable {
 }
 
 extension ClusterClient {
-    /// Opens the client's session with the cluster, and returns it with the messages that the cluster sends to it from
-    /// then on. Each call returns a sequence of its own, which gets all messages.
+    /// Opens the client's session with the cluster, and subscribes to the messages that the cluster sends to the
+    /// session from then on. Each call returns a separate sequence that receives all messages.
     ///
-    /// - Parameter timeout: the limit for opening the session; `nil` for `ClientConfiguration.timeout`.
-    /// - Returns: the session, by which the state machine knows the client's commands, and the messages.
-    /// - Throws: as `openSession`; also `FlotillaError` with `invalidArgument` if `ClientConfiguration.exactlyOnce` is
-    ///   unset.
+    /// - Parameter timeout: The time limit for opening the session, or `nil` to use `ClientConfiguration.timeout`.
+    /// - Returns: The session's ID, which the state machine sees with each of the client's commands, and the messages.
+    /// - Throws: The errors of `openSession`, or `FlotillaError` with `invalidArgument` if
+    ///   `ClientConfiguration.exactlyOnce` is `false`.
     public func messages(
         timeout: Duration? = nil
     ) async throws(FlotillaError) -> (session: SessionID, messages: SessionMessages<Machine>) {

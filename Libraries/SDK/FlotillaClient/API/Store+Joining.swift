@@ -72,7 +72,8 @@ extension Store {
         // The new member cannot vote until it has caught up, so the other store keeps its quorum if the member never
         // starts.
         let member = try await addThisNode(to: other, deadline)
-        // The other node has joined this node's store in the meantime.
+        // If the member that was found is this node's existing member, the other node has joined this node's store in
+        // the meantime, and nothing remains to do.
         if member == own.local { return }
         // When a node rejoins the same store, it replaces its removed member automatically. Leaving that store now
         // would remove the new member.
@@ -117,7 +118,7 @@ extension Store {
             try await checkThatNoNodeJoins(own, deadline)
             try await delete(own, deadline)
         } catch {
-            // The store may have been deleted even though the response was lost.
+            // Check whether the store still exists, because it may have been deleted even though the response was lost.
             try await Task { [hasLeft] in
                 let isDeleted = await isGone(own)
                 if hasLeft || isDeleted {
@@ -236,7 +237,7 @@ extension Store {
                     node.name, to: member.id.node, at: member.address,
                     timeout: isLeader ? time : min(time, .seconds(1)))
             } catch  where !isLeader {
-                // The member's node is down. It will learn of this node from the other nodes.
+                // Ignore the error. The member's node is down, and will learn of this node from the other nodes.
             }
         }
     }
@@ -275,14 +276,14 @@ extension Store {
         do { left = try await locate(deadline) } catch let error as FlotillaError
             where error.code == .unknownCluster || error.code == .deleted
         { return }
-        // The node may have a member of another store by now.
+        // Delete only the same member again, because the node may have started a member of another store by now.
         guard left.cluster == own.cluster, left.local == own.local else { return }
         try await client.deleteServer(server, timeout: client.timeLeft(until: deadline))
     }
 
-    /// Removes this node's member, unless it is the only one.
+    /// Removes this node's member from its store, unless it is the store's only member.
     ///
-    /// - Returns: whether it was removed.
+    /// - Returns: Whether the member was removed.
     @discardableResult
     private func leave(_ own: Located, _ deadline: NIODeadline) async throws -> Bool {
         guard own.configuration.members.contains(where: { $0.uid != own.local }) else { return false }

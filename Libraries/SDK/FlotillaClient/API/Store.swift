@@ -58,7 +58,8 @@ public struct Store: Sendable {
         }
     }
 
-    /// The store of the node at a client's only endpoint.
+    /// Waits until `client` is connected to its only endpoint, and returns a `Store` that accesses the store `name`
+    /// through that node.
     package static func store(_ name: ClusterName, of client: FlotillaClient) async throws(FlotillaError) -> Store {
         let deadline = client.deadline(nil)
         let node: Hello.Node? = try await client.onLoop { core, complete in
@@ -73,7 +74,8 @@ public struct Store: Sendable {
     /// Shuts the client down. The store keeps running.
     public func shutdown() async { await client.shutdown() }
 
-    /// The cluster, for calls that don't depend on the type of its state machine.
+    /// A handle for the store's cluster, for calls that do not depend on the state machine. The type `Counter` is only
+    /// a placeholder.
     var cluster: ClusterClient<Counter> { client.cluster(id, of: Counter.self) }
 
     // MARK: Starting and stopping

@@ -1,18 +1,18 @@
 import FlotillaWire
 import NIOCore
 
-/// A request that any node can answer. A connected node may be suspended, so the next one is asked too if the answer takes
-/// long. The first answer counts.
+/// A request that any node can serve. Because a connected node may be suspended, the client also asks the next node if
+/// a response is slow. The first successful response wins.
 private final class HedgedRequest {
     let request: ClientRequest
     let deadline: NIODeadline
     /// The nodes that were not asked yet.
     var rest: ArraySlice<NodeAddress>
-    /// How many nodes have not answered yet.
+    /// The number of nodes that were asked and have not responded yet.
     var open = 0
-    /// The timer for the next node.
+    /// The timer that sends the request to the next node.
     var next: Scheduled<Void>?
-    /// `nil` once it was called.
+    /// The completion handler, or `nil` after it has been called.
     var complete: ((Result<ClientResponse, FlotillaError>) -> Void)?
 
     init(
@@ -27,12 +27,13 @@ private final class HedgedRequest {
 }
 
 extension ClientCore {
-    /// How long a node may take before the next one is asked too.
+    /// How long to wait for a node's response before also asking the next node.
     private static let hedgeDelay = TimeAmount.milliseconds(200)
 
-    /// Sends a request to the connected nodes in turn, until one has answered. It must be harmless to carry it out twice.
+    /// Sends a request to the connected nodes in turn, until one node responds successfully. The request must be
+    /// idempotent.
     ///
-    /// - Parameter complete: gets the first answer, or the last error if no node has one.
+    /// - Parameter complete: Called with the first successful response, or with the last error if all nodes fail.
     func sendToAnyNode(
         _ request: ClientRequest, deadline: NIODeadline,
         complete: @escaping (Result<ClientResponse, FlotillaError>) -> Void

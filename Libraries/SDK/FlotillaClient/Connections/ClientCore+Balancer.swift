@@ -1,13 +1,14 @@
 import FlotillaWire
 import NIOCore
 
-/// Dials a client's only endpoint again and again, in case it is a load balancer, and decides when that is in vain.
+/// Limits the search for nodes behind a load balancer. The client repeatedly connects to its only endpoint, in case
+/// each connection reaches a different node, and this type decides when to give up.
 struct BalancerSearch {
     private static let dialsAtOnce = 3
 
-    /// The first node that the endpoint has led to.
+    /// The first node that the client reached through the endpoint.
     private var firstNode: NodeName?
-    /// Whether it has led to another node, too.
+    /// Whether the endpoint has led to at least two different nodes, which shows that it is a load balancer.
     private(set) var isBalancer = false
     private var dialsLeft = 0
     private var openDials = 0
@@ -21,9 +22,9 @@ struct BalancerSearch {
         if dialsLeft + openDials > 0 { dialsLeft += 12 }
     }
 
-    /// Begins a search, or joins the one that is going on.
+    /// Starts a search for nodes behind the endpoint, or joins the search in progress.
     ///
-    /// - Parameter ended: returned by `end`.
+    /// - Parameter ended: A callback that `end()` returns when the search is over.
     mutating func begin(amongNodes count: Int, now: NIODeadline, ended: @escaping () -> Void) {
         if waiters.isEmpty, pauseEnd <= now { dialsLeft = isBalancer ? 4 * max(3, count) : 6 }
         waiters.append(ended)
@@ -48,25 +49,27 @@ struct BalancerSearch {
     }
 }
 
-/// Reaches nodes through a load balancer when the addresses that they advertise lead nowhere from here.
+/// Reaches nodes through a load balancer if the client cannot connect to the addresses that the nodes advertise.
 extension ClientCore {
-    /// How long a direct attempt to connect runs alone.
+    /// How long a direct connection attempt runs before the client also tries to reach the node through the endpoint.
     private static let headStart = TimeAmount.milliseconds(300)
 
-    /// Whether the node of a link may be behind the endpoint.
+    /// Returns whether the client should also try to reach the link's node through its only endpoint, which may be a
+    /// load balancer.
     func mayBeBehindBalancer(_ link: NodeLink) -> Bool {
         endpoints.count == 1 && configuration.home == nil && link.key.address != endpoints[0]
             && !link.wasReachedDirectly
     }
 
-    /// Tries the endpoint as well if a direct attempt to connect takes long.
+    /// Schedules a search for the node through the endpoint, in case the direct connection attempt is slow.
     func searchBalancerSoon(beside connection: NodeConnection) {
         eventLoop.assumeIsolated().scheduleTask(in: balancer.isBalancer ? .zero : Self.headStart) { [self] in
             if connection.node == nil, link(of: connection) != nil { searchBalancer {} }
         }
     }
 
-    /// Calls back once no link lacks its node any more, or the search was in vain.
+    /// Connects to the endpoint repeatedly to reach the nodes behind it. Calls `ended` when no link is still waiting
+    /// for such a node, or when the attempts are used up.
     func searchBalancer(then ended: @escaping () -> Void) {
         balancer.begin(amongNodes: max(knownNodes.count, links.count - 1), now: .now(), ended: ended)
         continueBalancerSearch()
@@ -84,7 +87,8 @@ extension ClientCore {
         if !isNeeded || balancer.isExhausted { for ended in balancer.end() { ended() } }
     }
 
-    /// Uses a connection for its node, unless that has one already.
+    /// Assigns a connection made through the load balancer to the link of the node that it reached. Closes the
+    /// connection if that node is already fully connected.
     private func adopt(_ spare: NodeConnection, to node: Hello.Node) {
         let lanes = (0..<configuration.connectionsPerNode).map { link(node.address, lane: $0) }
         guard let link = lanes.first(where: { $0.connection == nil }) else { return spare.close(Self.closed) }

@@ -14,11 +14,11 @@ import NIOPosix
 extension ClientCore {
     /// A connection is closed if a node does not acknowledge any data for this many times `suspicionTimeout`.
     private static let silenceFactor = 5
-    /// How long a failed attempt to connect still counts as the state of a node.
+    /// How long the client considers a node unreachable after a failed connection attempt.
     private static let failureMemory = TimeAmount.seconds(10)
 
-    /// The link to an address; makes one if there is none. A node that is connected at another address gets no second
-    /// link.
+    /// Returns the link to an address, and creates the link if necessary. If the node that advertises this address is
+    /// already connected at another address, returns that link instead.
     func link(_ address: NodeAddress, lane: Int) -> NodeLink {
         let key = LinkKey(address: address, lane: lane)
         let known = links.first { $0.key == key }
@@ -30,16 +30,16 @@ extension ClientCore {
         return link
     }
 
-    /// Whether each endpoint is connected, or could not be reached.
+    /// Whether every endpoint is connected or has had a failed connection attempt.
     var hasTriedAllEndpoints: Bool { endpoints.allSatisfy(hasTried) }
 
     /// Starts to connect, unless the link is connected or connecting already.
     @discardableResult
     func connect(_ link: NodeLink) -> NodeLink {
         guard case .idle = link.state, !isShutDown else { return link }
-        // Without its certificates the client would speak to the nodes in plain.
+        // Wait until the certificates are loaded, because the connection would otherwise be unencrypted.
         guard security != nil || configuration.certsDirectory == nil else { return link }
-        // The failure is too long ago to mean anything now.
+        // Discard an old failure, because it says nothing about the node's current state.
         if let failedAt = link.failedAt, failedAt + Self.failureMemory < .now() { link.failedAt = nil }
         let connection = makeConnection(to: link.key.address)
         link.state = .connecting(connection)
@@ -54,16 +54,19 @@ extension ClientCore {
             welcomeTime: configuration.connectTimeout.timeAmount, delegate: self)
     }
 
-    /// Opens a connection that belongs to no link.
+    /// Opens a connection that is not assigned to a link.
     ///
-    /// - Parameter ended: gets it once it is welcomed, or `nil`. It must close the connection or give it to a link.
+    /// - Parameter ended: Called with the connection after the handshake, or with `nil` on failure. The callback must
+    ///   close the connection or assign it to a link.
     func dialSpare(at address: NodeAddress, ended: @escaping (NodeConnection?) -> Void) {
         let connection = makeConnection(to: address)
         spares[connection.number] = (connection, ended)
         dial(connection, security)
     }
 
-    /// - Parameter security: `nil` for a plain connection.
+    /// Opens the socket for `connection`.
+    ///
+    /// - Parameter security: The TLS settings, or `nil` for an unencrypted connection.
     private func dial(_ connection: NodeConnection, _ security: TLSSettings?) {
         let address = connection.address
         let bound = NIOLoopBound(connection, eventLoop: eventLoop)
@@ -96,7 +99,8 @@ extension ClientCore {
             }
     }
 
-    /// Has new connections use these certificates.
+    /// Sets the TLS settings for new connections. The first call also opens the connections that were waiting for
+    /// certificates.
     func use(_ settings: TLSSettings) {
         let isFirst = security == nil
         security = settings
@@ -114,8 +118,9 @@ extension ClientCore {
         checkFleet(of: connection, formerly: earlier) { self.use(connection, to: node, for: link) }
     }
 
-    /// Calls back if a new node at a known address belongs to the fleet, and closes the connection if not. Addresses are
-    /// used again. The roster of a successor has the earlier node, or the node of an endpoint.
+    /// Checks that a node with a new ID at a known address belongs to the same fleet, because addresses can be reused.
+    /// Calls `use` if the node's roster contains the `earlier` node or the node of an endpoint, and closes the
+    /// connection if the roster contains neither.
     private func checkFleet(of connection: NodeConnection, formerly earlier: NodeID, then use: @escaping () -> Void) {
         let limit = configuration.connectTimeout.timeAmount
         let timer = eventLoop.assumeIsolated().scheduleTask(in: limit) {
@@ -125,11 +130,13 @@ extension ClientCore {
             PendingRequest(request: .fleet(.readRoster), deadline: .now() + limit) { answer in
                 timer.cancel()
                 guard self.link(of: connection) != nil else { return }
-                // A node that checks rights has accepted the client's certificate. Other errors prove nothing.
+                // Tolerate `forbidden`, because the node has then accepted the client's certificate, and `unsupported`,
+                // which comes from an earlier release. After any other error, the node's fleet is unknown.
                 if case .failure(let error) = answer, error.code != .unsupported, error.code != .forbidden {
                     return connection.close(FlotillaError(.unreachable, "its roster can't be read: \(error.message)"))
                 }
-                // A node of an earlier release has no roster. An unused one may not have met the others yet.
+                // Accept a node whose fleet cannot be checked: an earlier release has no roster, and an unused node may
+                // not have contacted the other nodes yet.
                 guard case .success(.fleet(.roster(let roster))) = answer, roster.nodes.contains(where: \.isUsed)
                 else { return use() }
                 let known = self.links.filter { self.endpoints.contains($0.key.address) }.compactMap(\.lastNode)
@@ -152,8 +159,8 @@ extension ClientCore {
         // Requests that wait for a link to the address that this node advertises, which may not work from here, are
         // sent over this connection too.
         for link in links where link === self.link(of: connection) || isSameNode(link, as: connection) {
-            // Emptied before sending: the connection may be lost while it is written to, which answers all that are
-            // waiting.
+            // Clear the list before sending. A write can close the connection, which fails every request that is still
+            // in the list.
             let waiting = link.waiting
             link.waiting = []
             for pending in waiting { connection.send(pending) }
@@ -162,7 +169,7 @@ extension ClientCore {
             answerLeaderWaiters(of: cluster)
             stopLocatingIfFound(cluster)
             if cluster.isLocating { ask(cluster, at: link.key.address) }
-            // Local queries return to the client's own node once that has answered.
+            // Ask the home node for its member, so that local queries use that member again after the response.
             if isHome(link.key.address), let local = cluster.local, local.id?.node != configuration.home {
                 ask(cluster, LocateQuestion(address: link.key.address, waits: false))
             }
@@ -181,7 +188,8 @@ extension ClientCore {
         searchBalancer { self.linkFailed(with: connection, error) }
     }
 
-    /// Does nothing if the link has another connection by now.
+    /// Handles a closed connection: schedules a reconnect, and retries or fails the operations that used the
+    /// connection. Does nothing if the link already has another connection.
     private func linkFailed(with connection: NodeConnection, _ error: FlotillaError) {
         guard let link = link(of: connection) else { return }
         let wasReady = link.connection != nil
@@ -191,7 +199,7 @@ extension ClientCore {
         }
         link.lastError = error
         link.isRefused = connection.isRefused
-        // Calls may succeed over other nodes, so their errors would not tell.
+        // Log the refusal, because calls may succeed through other nodes, and then no error would reveal it.
         if link.isRefused, link.loggedRefusal != error {
             link.loggedRefusal = error
             logger.warning("the connection to \(title(of: link.key.address)) is refused: \(error.message)")
@@ -210,7 +218,7 @@ extension ClientCore {
         for pending in unsent { pending.complete(.failure(error)) }
         if wasReady {
             for cluster in clusters {
-                // Any member can answer local queries, so they don't wait for this node.
+                // Choose another member for local queries, which need not wait for this node to reconnect.
                 if cluster.local != nil, !isUsable(cluster.local) { cluster.local = nil }
                 reattach(cluster)
             }
@@ -235,8 +243,8 @@ extension ClientCore {
         }
     }
 
-    /// Connects to a node without waiting for the end of the back-off, since another node has just reported it as a
-    /// leader.
+    /// Connects to a node immediately, skipping the remaining backoff. Called when another node has just reported that
+    /// this node hosts a leader.
     func connectAtOnce(to address: NodeAddress) {
         for link in links where link.key.address == address {
             guard case .pausing(let timer) = link.state else { continue }
@@ -247,7 +255,8 @@ extension ClientCore {
         }
     }
 
-    /// Schedules the next attempt to connect. It is only made if the link is still needed by then.
+    /// Schedules the next connection attempt after a backoff. The attempt is made only if the link is still needed at
+    /// that time.
     private func reconnectLater(_ link: NodeLink) {
         guard !isShutDown else {
             link.state = .closed
@@ -265,7 +274,7 @@ extension ClientCore {
         if !link.waiting.isEmpty { return true }
         let address = link.key.address
         if link.key.lane == 0, endpoints.contains(address) { return true }
-        // The node may be connected at one of the endpoints.
+        // The link is not needed if its node is already connected at another address, such as an endpoint.
         guard self.link(address, lane: link.key.lane) === link else { return false }
         return clusters.contains { cluster in
             cluster.leader?.address == address || cluster.local?.address == address

@@ -1,15 +1,15 @@
 import FlotillaWire
 import NIOCore
 
-/// The nodes of the fleet: the endpoints, and the nodes that these know.
+/// Discovers the fleet's nodes, starting with the endpoints and continuing with the nodes that connected nodes list.
 extension ClientCore {
-    /// How long a node's list of nodes counts as current.
+    /// How long the client uses a node's list of nodes before requesting the list again.
     private static let listValidity = TimeAmount.seconds(1)
-    /// How long a node may take to send its list.
+    /// The timeout of a request for a node's list of nodes.
     private static let listTimeout = TimeAmount.seconds(1)
-    /// How long the client remembers a node that can't be reached and is on no list any more.
+    /// How long the client remembers a disconnected node that no other node lists any more.
     private static let nodeMemory = TimeAmount.seconds(60)
-    /// The most nodes that are remembered.
+    /// The maximum number of nodes that the client remembers.
     private static let nodesMax = 4 * Limits.nodesPerPage
 
     /// Calls back once each node of the fleet is connected or could not be reached, or the deadline has passed.
@@ -23,7 +23,8 @@ extension ClientCore {
         eventLoop.assumeIsolated().scheduleTask(deadline: deadline) { self.checkFleetWaiters() }
     }
 
-    /// Calls back those whose wait for the fleet is over.
+    /// Continues the node discovery, and completes the `waitForFleet` calls whose condition is met or whose deadline
+    /// has passed.
     func checkFleetWaiters() {
         guard !fleetWaiters.isEmpty else { return }
         let now = NIODeadline.now()
@@ -46,17 +47,17 @@ extension ClientCore {
         hasTriedAllEndpoints && !isListingNodes && nodesBeyondEndpoints.allSatisfy { hasTried($0.address) }
     }
 
-    /// Whether a node is sending its list at the moment.
+    /// Whether a request for a node's list of nodes is in flight.
     var isListingNodes: Bool { links.contains { $0.isListingNodes } }
 
-    /// Asks the connected nodes for other nodes, and connects to these.
+    /// Asks the connected nodes for their lists of nodes, and connects to all nodes that are known so far.
     func discoverNodes() {
         for link in links where link.key.lane == 0 { askForNodes(link) }
         for node in nodesBeyondEndpoints { connect(link(node.address, lane: 0)) }
     }
 
-    /// The known nodes that are not reached through an endpoint. If a node is connected, this uses the address of the
-    /// connection, not the one that other nodes have given: that one may not work from here.
+    /// The known nodes that are not reached through an endpoint. A connected node has the address of its connection,
+    /// because the address that other nodes report may be unreachable from this client.
     var nodesBeyondEndpoints: [NodePage.Node] {
         guard !knownNodes.isEmpty else { return [] }
         let places = Dictionary(
@@ -88,8 +89,8 @@ extension ClientCore {
                     return self.ask(link, connection, forNodesAfter: last.name)
                 }
             }
-            // A node of an older release does not know this request. The client then only has the endpoints and the
-            // members of clusters.
+            // Finish the listing even if the request failed. Nodes of older releases do not support the request, and
+            // the client then knows only the endpoints and the members' nodes.
             link.isListingNodes = false
             link.nodesListedAt = .now()
             if case .success = answer { self.forgetOldNodes() }
@@ -102,13 +103,14 @@ extension ClientCore {
         connection.send(request)
     }
 
-    /// Stops looking for a node.
+    /// Removes a node from the known nodes, so that discovery no longer connects to it.
     func forget(_ name: NodeName) {
         knownNodes[name] = nil
         nodesLastListed[name] = nil
     }
 
-    /// The fleet may have forgotten a node, perhaps at the request of another client.
+    /// Forgets disconnected nodes that have not been listed for `nodeMemory`. Such a node may have been removed from
+    /// the fleet, perhaps by another client.
     private func forgetOldNodes() {
         let oldest = NIODeadline.now() - Self.nodeMemory
         for (name, nodesListedAt) in nodesLastListed where nodesListedAt < oldest {
@@ -127,7 +129,8 @@ extension ClientCore {
         eventLoop.assumeIsolated().scheduleTask(deadline: deadline) { self.checkReachableWaiters() }
     }
 
-    /// Calls back those whose wait for a connected node is over.
+    /// Completes the `waitUntilReachable` calls if a node is connected. Otherwise fails the calls that have timed out
+    /// or cannot succeed.
     func checkReachableWaiters() {
         checkFleetWaiters()
         guard !reachableWaiters.isEmpty else { return }
@@ -148,7 +151,7 @@ extension ClientCore {
         }
     }
 
-    /// The connected nodes, each once, in the order of their first use.
+    /// The connected nodes without duplicates, in the order in which their links were created.
     var connectedNodes: [(address: NodeAddress, node: Hello.Node)] {
         var known: Set<NodeID> = []
         return links.compactMap { link in
@@ -159,7 +162,7 @@ extension ClientCore {
 
     // MARK: Unreachable nodes
 
-    /// Whether an address is connected, or could not be reached.
+    /// Returns whether an address is connected or has had a failed connection attempt.
     func hasTried(_ address: NodeAddress) -> Bool {
         let link = link(address, lane: 0)
         return link.connection != nil || link.failedAt != nil
@@ -183,14 +186,14 @@ extension ClientCore {
             }
             let problem = security == nil ? certificateProblem : nil
             var reason = problem ?? link.lastError?.message ?? "not connected in time"
-            // The name of the node may have become known only after the error.
+            // Add the node's name to the message, because the client may have learned the name only after the error.
             if reason.hasPrefix("\(address) ") { reason = title(of: address) + reason.dropFirst("\(address)".count) }
             return SilentNode(
                 name: name, address: address, reason: reason, isEndpoint: endpoints.contains(address))
         }
     }
 
-    /// How error messages call the node at an address: by its name, if that is known.
+    /// Returns the description of a node for error messages: its address, and its name if the name is known.
     func title(of address: NodeAddress) -> String {
         let member = clusters.lazy.compactMap(\.located).flatMap(\.configuration.members).first {
             $0.address == address
@@ -200,7 +203,7 @@ extension ClientCore {
     }
 }
 
-/// Called back once the client has tried to connect to each node.
+/// A pending `waitForFleet` call, which completes once the client has tried to connect to every node.
 struct FleetWaiter {
     /// If set, the wait ends as soon as this node is connected.
     var wanted: NodeName?

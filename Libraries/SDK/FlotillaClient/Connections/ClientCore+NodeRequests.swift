@@ -1,10 +1,10 @@
 import FlotillaWire
 import NIOCore
 
-/// A request that waits to be sent or answered.
+/// A request to a node that is waiting for a connection or for its response.
 struct PendingRequest {
     var request: NodeRequest
-    /// The node that must answer; `nil` for any node at the address.
+    /// The name of the node for which the request is intended, or `nil` for whichever node is at the address.
     var node: NodeName?
     var deadline: NIODeadline
     var complete: (Result<ClientResponse, FlotillaError>) -> Void
@@ -20,7 +20,7 @@ extension PendingRequest {
 }
 
 extension ClientCore {
-    /// Sends a request to a node, as soon as it is connected.
+    /// Sends a request to the node at `address`, and connects to the node first if necessary.
     func send(
         _ request: ClientRequest, to address: NodeAddress, node: NodeName? = nil, deadline: NIODeadline,
         complete: @escaping (Result<ClientResponse, FlotillaError>) -> Void
@@ -74,7 +74,8 @@ extension ClientCore {
         let grace: TimeAmount = waitsBehindLongAnswers && connection.watch.isReceivingBulk ? .seconds(60) : .zero
         let late = connection.requests.filter { $0.value.deadline <= now - grace }
         for (number, pending) in late.sorted(by: { $0.key < $1.key }) {
-            // A callback may have closed the connection, which answers all of its requests.
+            // Skip a request that is already complete. An earlier callback may have closed the connection, which fails
+            // all its requests.
             guard connection.requests.removeValue(forKey: number) != nil else { continue }
             let text =
                 "\(title(of: link.key.address)) did not respond in time when it was asked \(pending.request.purpose)"

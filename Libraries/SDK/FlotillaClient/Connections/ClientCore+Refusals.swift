@@ -1,12 +1,14 @@
 import FlotillaWire
 
-/// Nodes refuse the connections of a client that has no right at all.
+/// Handles nodes that refuse the client's connections because its certificate has no permissions.
 extension ClientCore {
-    /// The error for all calls, if each node that can be reached refuses the client.
+    /// The `forbidden` error with which all calls fail if every reachable node refuses the client's connection, or
+    /// `nil` otherwise.
     var refusalByAllNodes: FlotillaError? {
-        // Without a certificate it has no rights to lose. Nodes that want one are `unreachable` for it.
+        // A client without a certificate has no permissions to lose. Nodes that require a certificate are reported as
+        // `unreachable` instead.
         guard security != nil else { return nil }
-        // A node may have another access file than the others, at least for a moment.
+        // Require that no node accepts the client, because the nodes' access files can differ, at least briefly.
         guard links.contains(where: { $0.isRefused && $0.lastError?.code == .forbidden }), hasTriedAllEndpoints,
             links.allSatisfy({ $0.connection == nil && ($0.attempt == nil || $0.failedAt != nil) })
         else { return nil }
@@ -14,7 +16,8 @@ extension ClientCore {
             .forbidden, "no node admits this client: \(silentNodes.map(\.description).joined(separator: "; "))")
     }
 
-    /// Also ends what has no deadline, such as the messages of sessions. It would otherwise wait without a word.
+    /// Fails the operations of all clusters if every node refuses the client. This includes operations without a
+    /// deadline, such as session message streams, which would otherwise wait indefinitely without an error.
     func failAllIfRefused() {
         guard let refusal = refusalByAllNodes else { return }
         for cluster in clusters { fail(cluster, refusal) }

@@ -1,11 +1,14 @@
 import FlotillaWire
 import NIOCore
 
-/// Does what the `ConnectionWatch` of each connection says.
+/// Detects unresponsive connections, by driving each connection's `ConnectionWatch` and executing the actions that it
+/// returns.
 extension ClientCore {
-    /// With a longer lease, a keep-alive finds a silent leader in time.
+    /// The longest session lease for which an idle connection is pinged. With a longer lease, the regular keep-alives
+    /// detect an unresponsive leader in time.
     private static let longestWatchedLease = TimeAmount.seconds(30)
-    /// Every client may list nodes, and hardly any has a name after this one. If it were invalid, all would be listed.
+    /// A cheap request that serves as a ping. Every client may list nodes, and few names sort after `zzzz`, so the
+    /// response is small. If the name were invalid, the node would merely list all nodes.
     private static let ping = ClientRequest.listNodes(after: try? NodeName("zzzz"))
 
     var tickInterval: TimeAmount {
@@ -15,7 +18,8 @@ extension ClientCore {
         )
     }
 
-    /// Ticks for as long as something is open, or a session depends on its connection.
+    /// Starts the periodic check for unresponsive connections. The check repeats while requests are pending or a
+    /// session depends on its connection.
     func ensureWatching() {
         guard !isWatching, !isShutDown else { return }
         isWatching = true
@@ -67,7 +71,8 @@ extension ClientCore {
         target.map { link($0.address, lane: 0).node?.id == connection.node?.id } ?? false
     }
 
-    /// Looks for other servers in place of those behind a silent connection.
+    /// Looks for other members to replace the leaders and local-query targets that are reached through an unresponsive
+    /// connection.
     private func leave(_ connection: NodeConnection) {
         for cluster in clusters where cluster.node == nil {
             if leads(connection, to: cluster.local) { cluster.local = nil }

@@ -1,8 +1,8 @@
 import FlotillaWire
 
 extension ClientRequest {
-    /// What the node was asked for, to complete an error message like "node n1 did not answer in time when it was asked
-    /// …".
+    /// A description of the request that completes an error message such as "node n1 did not respond in time when it
+    /// was asked …".
     var purpose: String {
         switch self {
         case .locate(let cluster, _, _): "where cluster \(cluster) is"
@@ -35,9 +35,12 @@ extension ClientRequest {
         }
     }
 
-    /// Whether an error is what the node knows, and not a reason to ask again. With this code most errors only say that
-    /// the answer was lost, but about an entry a node may say that nobody can tell any more whether it was applied, and a
-    /// leader that it can't reach the node of a new member.
+    /// Returns whether `error` is the node's definite response to this request, rather than a transport failure that
+    /// calls for a retry.
+    ///
+    /// These codes usually indicate a connection problem. For `awaitApplied`, however, `outcomeUnknown` means that the
+    /// entry can no longer be checked. For `changeMembers`, `unreachable` means that the leader cannot reach the new
+    /// member's node.
     func isAnswered(by error: FlotillaError) -> Bool {
         switch self {
         case .awaitApplied: error.code == .outcomeUnknown

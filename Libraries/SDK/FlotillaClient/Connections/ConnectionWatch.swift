@@ -1,19 +1,22 @@
-/// Decides what to do about a connection on which nothing arrives. A host that loses power closes nothing, and a proxy
-/// may acknowledge bytes that it can't pass on.
+/// Detects a connection on which no data arrives, and decides when to ping, bypass or close it. TCP alone is not
+/// enough: a host that loses power does not close its connections, and a proxy may acknowledge bytes that it cannot
+/// forward.
 ///
-/// It counts ticks and reads no clock, so a pause of this process is no silence of the node.
+/// The type counts ticks instead of reading a clock, so that a pause of this process is not mistaken for an
+/// unresponsive node.
 struct ConnectionWatch {
-    /// How many ticks `ClientConfiguration.suspicionTimeout` has.
+    /// The number of ticks in one `ClientConfiguration.suspicionTimeout`.
     static let ticksPerTimeout = 8
-    /// A node says nothing while a long frame reaches it. It gets one more tick for each so many bytes of the frame.
+    /// A node sends nothing while it receives a large frame. For each `bytesPerTick` bytes of the frame, the client
+    /// waits one more tick before it tries a new connection.
     private static let bytesPerTick = 64 << 10
 
     enum Action {
-        /// Send a request that the node answers at once.
+        /// Send a request to which a healthy node responds immediately.
         case ping
-        /// Ask the other nodes about the clusters that use this connection.
+        /// Ask the other nodes for the current leaders of the clusters that use this connection.
         case suspect
-        /// Try whether a new connection works.
+        /// Open a second connection to the node, to test whether only this connection is broken.
         case dial
         case close
     }
@@ -25,18 +28,19 @@ struct ConnectionWatch {
     private var isDialling = false
     private var closingTick: Int?
 
-    /// Bytes have arrived, or the socket has taken some that had to wait.
+    /// Records a sign of life: bytes have arrived, or the socket has accepted bytes that were waiting to be written.
     mutating func heard(bytes: Int = 0) { (silentTicks, closingTick, recentBytes) = (0, nil, recentBytes + bytes) }
 
-    /// Whether an answer may be waiting behind others.
+    /// Whether large responses are arriving, in which case another response may be queued behind them.
     var isReceivingBulk: Bool { recentBytes > 16 << 10 && silentTicks < Self.ticksPerTimeout }
 
     mutating func wrote(frameOf bytes: Int) { longestFrame = max(longestFrame, bytes) }
 
-    /// All frames before the ping have arrived.
+    /// Records the response to a ping, which proves that the node has received all frames written before the ping.
     mutating func pingWasAnswered(hasWrittenSince: Bool) { if !hasWrittenSince { longestFrame = 0 } }
 
-    /// A node that has only paused answers on both connections, so the old one gets two more ticks.
+    /// Records the result of the test connection. If it succeeded, the old connection is closed after two more silent
+    /// ticks. The delay lets a node that was only paused respond on the old connection too.
     mutating func dialEnded(isWelcomed: Bool) {
         isDialling = false
         if isWelcomed, silentTicks >= diallingTick { closingTick = silentTicks + 2 }
@@ -44,7 +48,9 @@ struct ConnectionWatch {
 
     private var diallingTick: Int { 3 * Self.ticksPerTimeout + longestFrame / Self.bytesPerTick }
 
-    /// - Parameter isInUse: whether anything waits for the node.
+    /// Advances the time by one tick, and returns the action that is due, if any.
+    ///
+    /// - Parameter isInUse: Returns whether any request or session depends on the connection.
     mutating func tick(isInUse: () -> Bool) -> Action? {
         let timeout = Self.ticksPerTimeout
         silentTicks += 1
@@ -58,7 +64,8 @@ struct ConnectionWatch {
             isDialling = true
             return .dial
         }
-        // Often at first, since the other nodes may notice the silence a little later.
+        // Repeat `suspect` frequently at first, because the other nodes may notice the failure slightly later than the
+        // client.
         let interval = silentTicks < 2 * timeout ? 2 : timeout - 1
         return silentTicks >= timeout && silentTicks % interval == 0 ? .suspect : nil
     }

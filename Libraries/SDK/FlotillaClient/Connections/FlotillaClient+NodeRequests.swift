@@ -1,9 +1,9 @@
 import FlotillaWire
 import NIOCore
 
-/// Requests to single nodes, used by the public calls.
+/// Helpers with which the public API finds individual nodes and sends requests to them.
 extension FlotillaClient {
-    /// The connected nodes. Waits for the first one.
+    /// Waits until at least one node is connected, and returns the connected nodes.
     func connectedNodes(
         _ deadline: NIODeadline
     ) async throws(FlotillaError) -> [(address: NodeAddress, node: Hello.Node)] {
@@ -14,23 +14,23 @@ extension FlotillaClient {
         }
     }
 
-    /// All nodes of the fleet that can be reached, at least one. Unlike `connectedNodes`, it also waits for slower
-    /// nodes, which may know something that the first ones don't.
+    /// Returns all reachable nodes of the fleet, at least one. Unlike `connectedNodes`, also waits for nodes that are
+    /// slower to connect, because they may have information that the first nodes lack.
     ///
-    /// - Parameter wanted: if this node is found, the call does not wait for the others.
+    /// - Parameter wanted: If this node is found, the call does not wait for the other nodes.
     func reachableNodes(
         _ deadline: NIODeadline, wanting wanted: NodeName? = nil
     ) async throws(FlotillaError) -> [(address: NodeAddress, node: Hello.Node)] {
         try await wholeFleet(deadline, wanting: wanted).connected
     }
 
-    /// As `reachableNodes`, with the nodes that can't be reached.
+    /// Returns the same nodes as `reachableNodes`, together with the nodes that cannot be reached.
     func wholeFleet(
         _ deadline: NIODeadline, wanting wanted: NodeName? = nil
     ) async throws(FlotillaError) -> (connected: [(address: NodeAddress, node: Hello.Node)], silent: [SilentNode]) {
         while true {
             _ = try await connectedNodes(deadline)
-            // Leaves half of the time to ask the nodes afterwards.
+            // Use at most half of the remaining time for connecting, so that the caller has time to send its requests.
             let now = NIODeadline.now()
             let limit =
                 now + min(configuration.connectTimeout.timeAmount, .nanoseconds((deadline - now).nanoseconds / 2))
@@ -40,7 +40,7 @@ extension FlotillaClient {
                     complete(.success((core.connectedNodes, core.silentNodes)))
                 }
             }
-            // The last connection may have been lost by now.
+            // Try again if the last connection has been lost in the meantime.
             if !fleet.0.isEmpty { return fleet }
         }
     }
@@ -50,16 +50,18 @@ extension FlotillaClient {
         try await onLoop { core, complete in complete(.success(core.silentNodes)) }
     }
 
-    /// The address of a node, as the client or a connected node knows it.
+    /// Returns the address of the node with the given name, and asks the connected nodes if the client does not know
+    /// the address.
     func address(of name: NodeName, _ deadline: NIODeadline) async throws -> NodeAddress {
         let connected = try await reachableNodes(deadline, wanting: name)
         if let found = connected.first(where: { $0.node.name == name }) { return found.address }
         let known: NodeAddress? = try await onLoop { core, complete in complete(.success(core.knownNodes[name])) }
         if let known { return known }
-        // Nodes of an older release tell about other nodes only in their overview.
+        // Fall back to the nodes' overviews, because nodes of older releases report their peers only there.
         var silent: [String] = []
         for (position, (address, _)) in connected.enumerated() {
-            // A node that does not answer must not use up the time for the others.
+            // Give each node a share of the remaining time, so that an unresponsive node leaves time to ask the other
+            // nodes.
             let share = TimeAmount.nanoseconds((deadline - .now()).nanoseconds / Int64(connected.count - position + 1))
             do {
                 let overview = try await overview(at: address, .now() + share)
@@ -70,9 +72,10 @@ extension FlotillaClient {
         throw FlotillaError(.unreachable, "no node that is connected knows a node named \(name)\(rest)")
     }
 
-    /// Sends a request to a node, and returns the answer.
+    /// Sends a request to the node at `address`, and returns the response.
     ///
-    /// - Parameter node: the node that must answer; `nil` for any node at the address.
+    /// - Parameter node: The name of the node for which the request is intended, or `nil` for whichever node is at the
+    ///   address.
     func send(
         _ request: ClientRequest, to address: NodeAddress, of node: NodeName? = nil, _ deadline: NIODeadline
     ) async throws(FlotillaError) -> ClientResponse {
@@ -87,9 +90,10 @@ extension FlotillaClient {
         }
     }
 
-    /// Sends a request to whichever connected node answers it first, and again if the connections are lost.
+    /// Sends a request to the connected nodes and returns the first response. Retries until the deadline if the
+    /// connections are lost.
     ///
-    /// - Returns: `nil` if the nodes have an earlier release, which does not know the request.
+    /// - Returns: `nil` if the nodes run an earlier release that does not support the request.
     func askAnyNode(_ request: FleetRequest, _ deadline: NIODeadline) async throws -> FleetResponse? {
         while true {
             _ = try await connectedNodes(deadline)
@@ -107,9 +111,9 @@ extension FlotillaClient {
         }
     }
 
-    /// Sends a request to a node.
+    /// Sends a fleet request to the node at `address`, and returns the response.
     ///
-    /// - Returns: `nil` if the node has an earlier release, which does not know the request.
+    /// - Returns: `nil` if the node runs an earlier release that does not support the request.
     func ask(
         _ request: FleetRequest, at address: NodeAddress, of node: NodeName? = nil, _ deadline: NIODeadline
     ) async throws(FlotillaError) -> ClientResponse? {
@@ -119,9 +123,10 @@ extension FlotillaClient {
         }
     }
 
-    /// Asks several nodes at the same time, so that one which does not answer delays no other.
+    /// Calls `ask` for several nodes concurrently, so that an unresponsive node does not delay the requests to the
+    /// other nodes.
     ///
-    /// - Returns: what came of it, in the order of the nodes.
+    /// - Returns: The value or the error for each node, in the order of `nodes`.
     func askEach<Value: Sendable>(
         _ nodes: [(address: NodeAddress, node: Hello.Node)],
         _ ask: @escaping @Sendable (NodeAddress) async throws -> Value
@@ -142,7 +147,7 @@ extension FlotillaClient {
     func pause(before deadline: NIODeadline) async throws {
         let minimum = configuration.minimumBackOff.timeAmount.nanoseconds
         let pause = Int64.random(in: minimum / 2...minimum * 2)
-        // A back-off: only time has to pass.
+        // This sleep is a backoff between retries, so there is no event to wait for.
         try await Task.sleep(for: .nanoseconds(max(0, min(pause, (deadline - .now()).nanoseconds))))
     }
 
@@ -151,16 +156,16 @@ extension FlotillaClient {
     }
 }
 
-/// What came of a question to a node.
+/// The result of a request to one node: a value or an error.
 struct NodeAnswer<Value: Sendable>: Sendable {
     var node: Hello.Node
     var address: NodeAddress
     var result: Result<Value, any Error>
 
-    /// The answer; `nil` if there is none.
+    /// The value that the node returned, or `nil` if the request failed.
     var value: Value? { try? result.get() }
 
-    /// Why there is no answer; `nil` if there is one.
+    /// The node and the reason for the failure, or `nil` if the request succeeded.
     var silence: SilentNode? {
         guard case .failure(let error) = result else { return nil }
         return SilentNode(name: node.name, address: address, reason: error.reasonOfEnd)
@@ -168,25 +173,25 @@ struct NodeAnswer<Value: Sendable>: Sendable {
 }
 
 extension FleetResponse {
-    /// The error for an answer of the wrong type.
+    /// The error to throw if this response has the wrong type for its request.
     var unexpected: FlotillaError { ClientResponse.fleet(self).unexpected }
 }
 
 extension ClientResponse {
-    /// The answer to a `FleetRequest`.
+    /// Returns the contained `FleetResponse`, or throws if the response has another type.
     func fleet() throws(FlotillaError) -> FleetResponse {
         guard case .fleet(let response) = self else { throw unexpected }
         return response
     }
-    /// The error for an answer of the wrong type.
+    /// The error to throw if this response has the wrong type for its request.
     var unexpected: FlotillaError {
         FlotillaError(.internalError, "the node responded with a frame of type \(frameType)")
     }
 }
 
 extension FlotillaError {
-    /// The error for a request that changes something. After a timeout it is unknown whether the node has carried it
-    /// out.
+    /// This error with `timeout` converted to `outcomeUnknown`. Use it for requests that change state, because the node
+    /// may have executed a request that timed out.
     var treatingTimeoutAsUnknown: FlotillaError {
         code == .timeout
             ? FlotillaError(.outcomeUnknown, "the request may or may not have taken effect: \(message)") : self
@@ -194,14 +199,14 @@ extension FlotillaError {
 }
 
 extension Error {
-    /// Why a call has ended, for the message of another error.
+    /// A description of why a call failed, for inclusion in another error's message.
     var reasonOfEnd: String {
         if let error = self as? FlotillaError { return error.message }
         return self is CancellationError ? "the task was cancelled" : "\(self)"
     }
 
-    /// Whether it says that a request was not carried out. If the call has made earlier requests, it does not hold for
-    /// these.
+    /// Whether this error shows that the last request was not executed. Earlier requests of the same call may still
+    /// have been executed.
     var saysNotDone: Bool {
         guard let error = self as? FlotillaError else { return true }
         return error.isCertainlyNotApplied || error.code == .unreachable || error.code == .forbidden

@@ -1,9 +1,10 @@
 import FlotillaWire
 import NIOCore
 
-/// Splits a stream of bytes into frames. A frame that arrived in one read is returned as a slice of it.
+/// Splits a stream of bytes into frames. A frame that arrived in a single read is returned as a slice of the read
+/// buffer, without copying.
 struct FrameAccumulator {
-    /// The highest length that the length field of a frame may say.
+    /// The maximum value that a frame's length field may have.
     var limit: Int
     private var rest = ByteBuffer()
 
@@ -20,8 +21,8 @@ struct FrameAccumulator {
 
     /// Returns the next complete frame.
     ///
-    /// - Returns: `nil` if there is none. The rest is then in memory of its own, so that adding bytes does not copy the
-    ///   slices that were returned before.
+    /// - Returns: `nil` if no complete frame is buffered. The remaining bytes are then moved to a separate buffer, so
+    ///   that later appends do not trigger a copy of the storage shared with earlier frames.
     mutating func next() throws(WireError) -> (header: FrameHeader, body: ByteBuffer)? {
         guard let header = try load(), rest.readableBytes >= header.frameLength,
             let body = rest.getSlice(at: rest.readerIndex + FrameHeader.byteCount, length: header.bodyLength)
@@ -50,10 +51,10 @@ struct FrameAccumulator {
             rest = ByteBuffer()
             return
         }
-        // The length field may be false, so at most two megabytes are reserved before the bytes arrive. The memory of a longer
-        // frame doubles as it fills up.
+        // Reserve at most 2 MiB in advance, because the length field is untrusted. The buffer of a longer frame doubles
+        // as the bytes arrive.
         let room = min(wanted, 2 << 20)
-        // No frame was returned from this memory, and it has the room.
+        // Keep the current buffer if no returned frame shares its storage and it is large enough.
         if rest.readerIndex == 0, rest.capacity >= room { return }
         var own = ByteBuffer()
         own.reserveCapacity(max(rest.readableBytes, room))

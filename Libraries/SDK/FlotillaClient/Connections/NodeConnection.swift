@@ -12,40 +12,42 @@ protocol NodeConnectionDelegate: AnyObject {
     func connectionClosed(_ connection: NodeConnection, error: FlotillaError)
 }
 
-/// One connection to a node, from hello to close. Only used on the client's event loop.
+/// The channel handler for one connection to a node, from the handshake until the connection closes. Used only on the
+/// client's event loop.
 ///
-/// A host name may have several addresses. The system tries each over a channel of its own, so this handler is added to
-/// several channels. The connection uses the first one that opens.
+/// A host name can resolve to several addresses. SwiftNIO tries each address on a separate channel, so this handler can
+/// be added to several channels. The connection uses the first channel that opens.
 final class NodeConnection: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundOut = ByteBuffer
 
     /// Identifies the connection within the client.
     let number: Int
-    /// The address that was dialled.
+    /// The address to which the client connected.
     let address: NodeAddress
     private let clientNumber: UInt64
     private let welcomeTime: TimeAmount
     private weak var delegate: (any NodeConnectionDelegate)?
-    /// The channel in use; `nil` until one is open.
+    /// The context of the channel in use, or `nil` while no channel is open.
     private var context: ChannelHandlerContext?
     private var frames = FrameAccumulator(limit: Limits.frameBytesBeforeHello)
-    /// Short frames that are not written to the channel yet.
+    /// Short frames that have been coalesced into one buffer and not yet written to the channel.
     private var gathered = ByteBuffer()
     private static let gatheredBytes = 32 << 10
     private var welcomeTimer: Scheduled<Void>?
     private var failure: FlotillaError?
-    /// Whether one of the two sides does not allow the connection.
+    /// Whether the client or the node refused the connection because of a certificate or missing permissions.
     private(set) var isRefused = false
     private var isReported = false
-    /// The node at the other end; `nil` before its welcome.
+    /// The node at the other end, or `nil` until the node's `welcome` frame has completed the handshake.
     private(set) var node: Hello.Node?
-    /// The requests that are not answered yet, by correlation.
+    /// The requests that are waiting for a response, by correlation number.
     var requests: [UInt64: PendingRequest] = [:]
     private var nextCorrelation: UInt64 = 1
     var watch = ConnectionWatch()
     private(set) var writtenBytes = 0
-    /// How many bytes the socket had taken at the last tick; `nil` if it had taken all.
+    /// The total number of bytes that the socket had accepted at the last tick, or `nil` if no bytes were waiting to be
+    /// written.
     private var takenBytes: Int?
 
     init(
@@ -61,7 +63,7 @@ final class NodeConnection: ChannelInboundHandler {
 
     var hasRequestWithDeadline: Bool { requests.values.contains { $0.deadline < .distantFuture } }
 
-    /// Whether the connection can take more data without piling it up in memory.
+    /// Whether the channel can accept more data without exceeding its write buffer's high-water mark.
     var isWritable: Bool { context?.channel.isWritable ?? false }
 
     /// Queues a frame. `flush` sends it.
@@ -88,18 +90,20 @@ final class NodeConnection: ChannelInboundHandler {
         context?.flush()
     }
 
-    /// Counts it as a sign of life if the socket has taken bytes that had to wait.
+    /// Treats write progress as a sign that the node is alive, if the socket has accepted bytes that were waiting at
+    /// the last tick.
     func noteUploadProgress() {
-        // Options fail only on a channel that is closing.
+        // The error can be ignored, because reading an option fails only on a channel that is closing.
         let waiting = (try? context?.channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
         if let takenBytes, writtenBytes - waiting > takenBytes { watch.heard() }
         takenBytes = waiting > 0 ? writtenBytes - waiting : nil
     }
 
-    /// Sends a request, and remembers it until it is answered.
+    /// Sends a request, and stores the request until its response arrives.
     func send(_ pending: PendingRequest) {
         if let expected = pending.node, let found = node?.name, found != expected {
-            // Another node has this address by now. The request could do harm there, such as deleting a server.
+            // Do not send the request, because a different node now has this address. The request could do harm there,
+            // such as deleting the wrong member.
             let text = "node \(found) is at the address of node \(expected)"
             return pending.complete(.failure(FlotillaError(.unreachable, text)))
         }
@@ -143,7 +147,7 @@ final class NodeConnection: ChannelInboundHandler {
         report()
     }
 
-    /// Called if the connection could not be encrypted, or one side does not accept the certificate of the other.
+    /// Closes the connection after a TLS failure, such as one side rejecting the other side's certificate.
     func refused(_ failure: TLSFailure) {
         isRefused = failure.isFinal
         close(FlotillaError(.unreachable, failure.description))
@@ -157,7 +161,8 @@ final class NodeConnection: ChannelInboundHandler {
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         guard context === self.context else { return context.close(promise: nil) }
-        // In TLS 1.3 a node looks at the client's certificate only when the connection is open here.
+        // A TLS failure can arrive this late, because in TLS 1.3 the node verifies the client's certificate only after
+        // the client has finished its handshake.
         if let failure = error as? TLSFailure { return refused(failure) }
         close(FlotillaError(.unreachable, "the connection was lost: \(ConnectFailure(error).reason)"))
     }
@@ -186,7 +191,8 @@ final class NodeConnection: ChannelInboundHandler {
         if context.channel.isWritable { delegate?.connectionBecameWritable(self) }
     }
 
-    /// Uses a channel that has opened, unless there is one already or the connection was given up.
+    /// Adopts a channel that has opened, and starts the handshake. Closes the channel instead if another channel is in
+    /// use or the connection was already closed.
     private func opened(_ context: ChannelHandlerContext) {
         guard context !== self.context else { return }
         guard self.context == nil, !isReported else { return context.close(promise: nil) }
@@ -232,9 +238,9 @@ final class NodeConnection: ChannelInboundHandler {
         }
     }
 
-    /// Whom the certificate of the node names; `nil` if the connection is not encrypted.
+    /// The name in the node's certificate, or `nil` if the connection is not encrypted.
     private var certifiedName: CertifiedName? {
-        // It throws where there is no such handler.
+        // The lookup throws if the pipeline has no TLS handler, which means that the connection is not encrypted.
         try? context?.pipeline.syncOperations.handler(type: TLSBoundary.self).name
     }
 

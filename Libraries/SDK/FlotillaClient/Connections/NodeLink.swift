@@ -1,21 +1,22 @@
 import FlotillaWire
 import NIOCore
 
-/// One of the connections to an address.
+/// Identifies a link by the node's address and a *lane*, which is the index among the client's parallel connections to
+/// that node.
 struct LinkKey: Hashable {
     var address: NodeAddress
     var lane: Int
 }
 
-/// A connection to a node that is opened again after it was lost. Only used on the client's event loop.
+/// A logical connection to a node, which reconnects after its socket is lost. Used only on the client's event loop.
 final class NodeLink {
     enum State {
         /// Not connected, and no attempt is scheduled.
         case idle
-        /// Opening the connection, or waiting for the node's welcome.
+        /// The socket is being opened, or the handshake with the node is in progress.
         case connecting(NodeConnection)
         case ready(NodeConnection)
-        /// Waits before the next attempt.
+        /// The link is waiting for a backoff timer before the next connection attempt.
         case pausing(Scheduled<Void>)
         /// The client was shut down.
         case closed
@@ -24,11 +25,13 @@ final class NodeLink {
     let key: LinkKey
     var state = State.idle
     var backOff: BackOff
-    /// The node that was last connected here; `nil` before the first one.
+    /// The ID of the node to which this link was last connected, or `nil` before the first connection.
     var lastNode: NodeID?
-    /// Whether a connection to this address has ever worked. Otherwise the node may be behind a load balancer.
+    /// Whether a direct connection to this address has ever succeeded. If not, the node may be reachable only through a
+    /// load balancer.
     var wasReachedDirectly = false
-    /// Whether the node is sending its list of nodes, and when it has last sent one.
+    /// Whether a request for the node's list of nodes is in flight. `nodesListedAt` is the time at which the last such
+    /// request finished.
     var isListingNodes = false
     var nodesListedAt: NIODeadline?
     /// Requests that wait for the connection.
@@ -36,11 +39,12 @@ final class NodeLink {
     /// Why the last attempt failed or the last connection was lost; `nil` while connected, and before the first
     /// failure.
     var lastError: FlotillaError?
-    /// Whether it would fail again, as one of the two sides does not allow it.
+    /// Whether the last connection was refused because of a certificate or missing permissions, so that a retry would
+    /// probably fail too.
     var isRefused = false
-    /// The refusal that was logged last; `nil` if there was none since the link was connected.
+    /// The last connection refusal that was logged, or `nil` if none was logged since the last successful connection.
     var loggedRefusal: FlotillaError?
-    /// When the last attempt to connect failed; `nil` if it did not.
+    /// The time of the last failed connection attempt, or `nil` if no attempt has failed recently.
     var failedAt: NIODeadline?
 
     init(key: LinkKey, backOff: BackOff) {
@@ -48,7 +52,7 @@ final class NodeLink {
         self.backOff = backOff
     }
 
-    /// The connection, once the node has sent its welcome.
+    /// The established connection, or `nil` until the handshake with the node is complete.
     var connection: NodeConnection? {
         if case .ready(let connection) = state { connection } else { nil }
     }

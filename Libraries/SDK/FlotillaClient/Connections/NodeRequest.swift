@@ -1,10 +1,10 @@
 import FlotillaWire
 import NIOCore
 
-/// Anything that a client asks a node, apart from commands and queries.
+/// A request from a client to a node, other than a state machine command or query.
 enum NodeRequest: Sendable {
     case plain(ClientRequest)
-    /// With a flag behind the request, which nodes of earlier releases ignore.
+    /// A request followed by an extra `true` flag in its frame. Nodes of earlier releases ignore the flag.
     case flagged(ClientRequest)
     case healing(HealingRequest)
 
@@ -20,7 +20,7 @@ enum NodeRequest: Sendable {
         }
     }
 
-    /// See `ClientRequest.purpose`.
+    /// A description of the request for error messages. See `ClientRequest.purpose`.
     var purpose: String {
         switch self {
         case .plain(let request), .flagged(let request): request.purpose

@@ -9,14 +9,14 @@ import NIOCore
     import Foundation
 #endif
 
-/// The files of a client's `certsDirectory`, which it reads again when they change.
+/// The TLS settings loaded from a client's `certsDirectory`, and the watcher that reloads the files when they change.
 struct ClientCertificates: Sendable {
     let settings: TLSSettings
     private let files: WatchedFiles<CertificateFiles, Credentials>
 
-    /// Reads the files.
+    /// Loads and validates the certificate files in a directory.
     ///
-    /// - Returns: `nil` without a directory.
+    /// - Returns: `nil` if `directory` is `nil`.
     static func open(_ directory: String?) async throws(FlotillaError) -> ClientCertificates? {
         guard let directory else { return nil }
         do {
@@ -30,9 +30,11 @@ struct ClientCertificates: Sendable {
         }
     }
 
-    /// Has new connections use changed files, until the client is shut down.
+    /// Starts a task that reloads the certificate files when they change, and applies them to new connections, until
+    /// the client shuts down.
     ///
-    /// - Parameter known: what the files say now; `nil` if they were not read yet. Nothing is connected before they are.
+    /// - Parameter known: The certificates that are already loaded, or `nil` if the task must load them first. The
+    ///   client opens no connection until they are loaded.
     static func follow(_ known: ClientCertificates?, in directory: String, for core: NIOLoopBoundBox<ClientCore>) {
         let loop = core.eventLoop
         loop.execute {
@@ -64,10 +66,10 @@ struct ClientCertificates: Sendable {
         }
     }
 
-    /// Reads the files as soon as they can be used.
+    /// Loads the certificate files, and retries every second until they are usable.
     ///
-    /// - Parameter tell: hears why they can't be, once for each reason.
-    /// - Returns: `nil` if the task is cancelled before.
+    /// - Parameter tell: Called with the error of a failed attempt, unless the previous attempt had the same error.
+    /// - Returns: `nil` if the task is cancelled first.
     private static func read(_ directory: String, _ tell: (FlotillaError) -> Void) async -> ClientCertificates? {
         var told: FlotillaError?
         while true {
@@ -75,7 +77,7 @@ struct ClientCertificates: Sendable {
                 if error != told { tell(error) }
                 told = error
             }
-            // A pause before the next look.
+            // Wait before reading the files again. The sleep fails only if the task is cancelled.
             guard (try? await Task.sleep(for: .seconds(1))) != nil else { return nil }
         }
     }

@@ -2,8 +2,8 @@ import FlotillaWire
 import NIOCore
 
 extension ClientCore {
-    /// Checks all deadlines soon, and again every 20 milliseconds while one may be near. Single operations have no
-    /// timer.
+    /// Schedules a *sweep*, which checks all deadlines and repeats every 20 milliseconds while a deadline may be near.
+    /// Individual operations have no timers.
     func ensureSweep() {
         guard !sweepScheduled, !isShutDown else { return }
         sweepScheduled = true
@@ -35,8 +35,8 @@ extension ClientCore {
         for cluster in clusters { cluster.silentSince = nil }
     }
 
-    /// Whether the next tick of the connections is soon enough for a sweep. A client with quiet watches always has an open
-    /// query, and would otherwise wake up 50 times a second.
+    /// Returns whether the next deadline check can wait for the slower periodic tick of the connections. A client with
+    /// idle watches always has a long-polling query in flight, and would otherwise wake up 50 times per second.
     private func canWaitForTick(_ now: NIODeadline) -> Bool {
         tickInterval <= .milliseconds(125) && earliestDeadline > now + tickInterval * 2
             && !submissions.hasContendingRoutes
@@ -55,12 +55,12 @@ extension ClientCore {
         guard earliestDeadline <= now else { return }
         var suspected: [ClusterRoute] = []
         var seen: Set<ObjectIdentifier> = []
-        // Thousands of operations may wait for the same thing.
+        // Cache the timeout error for each cluster, because thousands of operations may expire for the same reason.
         var reasons: [ObjectIdentifier: FlotillaError] = [:]
         for number in table.open(where: { $0.deadline <= now }) {
             let (cluster, _) = route(table[number].route)
             let slot = table[number]
-            // Another member may answer the next query.
+            // Stop using the member whose local query timed out, so that the next query can go to another member.
             if slot.isSent, slot.kind == .localQuery, let member = cluster.local.take() {
                 cluster.timedOutMember = member
             }
@@ -101,7 +101,8 @@ extension ClientCore {
         "no response came\(server.map { " from \($0)" } ?? "") before the deadline"
     }
 
-    /// The error for something that could not be sent to a cluster because no leader could be reached.
+    /// Returns the timeout error for an operation or request that was never sent, with the most specific reason why no
+    /// leader was reached.
     func reasonWithoutLeader(_ cluster: ClusterRoute) -> FlotillaError {
         guard links.contains(where: { $0.connection != nil }) else {
             let reasons = silentNodes.map(\.description).joined(separator: "; ")
@@ -113,8 +114,8 @@ extension ClientCore {
         }
         guard let leader = cluster.leader else {
             if cluster.located == nil, !cluster.addressesWithoutMember.isEmpty, !cluster.hasMemberWithoutLeader {
-                // If all endpoints that can be reached say that they host no member, that is the answer. Nodes that did not
-                // reply are named.
+                // Report `unknownCluster` if all reachable endpoints host no member, and too few nodes are unreachable
+                // to host the cluster. The message names the unreachable nodes.
                 let isUnknown =
                     !mayBeOnSilentNodes(cluster)
                     && endpoints.allSatisfy { cluster.addressesWithoutMember.contains($0) || isOutOfReach($0) }
@@ -145,13 +146,15 @@ extension ClientCore {
         }
     }
 
-    /// Fails operations that wait for room in the client. `endTurn` must follow.
+    /// Fails the operations that match `condition` among those waiting at the client's limit of operations in flight.
+    /// The caller must call `endTurn` afterwards.
     func expireWaiters(_ error: (any Error)? = nil, where condition: (SubmissionQueue.Waiter) -> Bool) {
         let refusal = FlotillaError(.busy, "too many commands were in flight until the deadline")
         let expired = submissions.removeWaiters(where: condition)
         guard !expired.isEmpty else { return }
         hasWaiterGivenUp = true
-        // A waiter may belong to a pipeline that was made after the last `drain`.
+        // Register new pipelines first, because an expired operation may belong to a pipeline that was created after
+        // the last `drain`.
         add(submissions.drainPipelines())
         for waiter in expired {
             switch waiter.sink {
@@ -179,7 +182,7 @@ extension ClientCore {
         answerSessionWaiters(of: cluster, .failure(reason)) { $0.deadline <= now }
     }
 
-    /// Ends the operation of a cancelled task.
+    /// Fails the command or query with the given ticket, because its task was cancelled.
     func cancel(_ ticket: UInt64) {
         drain()
         expireWaiters(CancellationError()) { waiter in

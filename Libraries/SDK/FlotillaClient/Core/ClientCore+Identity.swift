@@ -1,44 +1,49 @@
 import FlotillaWire
 import Logging
 
-/// Which cluster a name stands for. Normally there is one. But a cluster may be deleted and started again, and several may
-/// have one name: stores of single nodes, or clusters that were started while nodes were silent.
+/// Resolves a cluster name to a cluster ID. A name normally has one ID. However, a cluster can be deleted and created
+/// again, and several clusters can share a name: single-node stores, or clusters that were started while nodes were
+/// unreachable.
 ///
-/// The client keeps the identity that it has found while a node answers for it. If it has none and finds two, it fails.
+/// The client keeps using a known ID as long as a node reports a member of that cluster. If the client knows no ID and
+/// finds two clusters, it fails with `ambiguousName`.
 extension ClientCore {
-    /// What the client does with the answer of a node to the question where a cluster is.
+    /// How the client treats a node's response to a `locate` request.
     enum Verdict {
         case accept
-        /// The node has another cluster than the one that is meant.
+        /// The node hosts a cluster with the same name, but with a different ID than the configured one.
         case noMember
-        /// The answer does not count at the moment.
+        /// The response is about a different cluster than the client is using, and is ignored for now.
         case ignore
         case ambiguous(FlotillaError)
     }
 
     func isOwnStore(_ cluster: ClusterRoute) -> Bool { cluster.name == configuration.ownStore }
 
-    /// Judges an answer, and notes whether the node still answers for the known cluster.
+    /// Decides whether to accept a `locate` response, and records whether the node still hosts a member of the cluster
+    /// that the client is using.
     func judge(_ answer: Located, from address: NodeAddress, of cluster: ClusterRoute) -> Verdict {
         if let wanted = configuration.clusterIDs[cluster.name] { return answer.cluster == wanted ? .accept : .noMember }
         let isKnown = cluster.located?.cluster == answer.cluster
-        // What a removed server says does not show that its cluster still exists.
+        // Require that the responder is still a member, because a response from a removed member does not prove that
+        // its cluster exists.
         if isKnown, answer.configuration.member(answer.local) != nil {
             cluster.addressesDisowning.remove(address)
         } else {
             cluster.addressesDisowning.insert(address)
         }
         if isKnown { return .accept }
-        // A node that is joining another store already counts as a member there.
+        // For the client's own store, accept a new cluster ID only from the client's endpoint. A node that is joining
+        // another store is already listed there as a member, before it has left its current store.
         if isOwnStore(cluster) { return endpoints.contains(address) ? .accept : .ignore }
         let isGone = cluster.memberAddresses.allSatisfy { cluster.addressesDisowning.contains($0) || isOutOfReach($0) }
         guard isGone else { return .ignore }
         return ambiguity(of: answer, from: address, named: cluster.name).map(Verdict.ambiguous) ?? .accept
     }
 
-    /// Chooses the answers that are about the cluster which is meant.
+    /// Returns the `locate` responses that refer to the cluster that the client should use under this name.
     ///
-    /// - Throws: `ambiguousName` if that can't be told.
+    /// - Throws: `ambiguousName` if several clusters have the name and the client cannot choose.
     func choose(
         among answers: [(address: NodeAddress, located: Located)], of cluster: ClusterRoute
     ) throws(FlotillaError) -> [Located] {
@@ -65,10 +70,11 @@ extension ClientCore {
         return found.leader != nil || led.isEmpty ? all(found.cluster) : led.map(\.located)
     }
 
-    /// The error for a cluster that has namesakes; `nil` if it has none, or if it is clear which one is meant.
+    /// Returns an `ambiguousName` error if other clusters have the same name, or `nil` if the name is unique or the
+    /// choice is clear.
     ///
-    /// A client in the process of a node means the cluster on that node. A client with one endpoint means the cluster
-    /// there, if each cluster of the name belongs to a single node.
+    /// A client embedded in a node uses the cluster on that node. A client with one endpoint uses the cluster on that
+    /// endpoint, provided that every cluster with the name has a single member.
     private func ambiguity(of answer: Located, from address: NodeAddress, named name: ClusterName) -> FlotillaError? {
         guard !answer.namesakes.isEmpty else { return nil }
         let error = FlotillaError(ambiguous: name, answer)
@@ -84,7 +90,7 @@ extension ClientCore {
 }
 
 extension FlotillaError {
-    /// The error for a name that several clusters have.
+    /// Creates an `ambiguousName` error that lists the clusters that share `name`.
     init(ambiguous name: ClusterName, _ located: Located) {
         let own = located.configuration.member(located.local) ?? located.configuration.members[0]
         let all = ([(located.cluster, own.id.node)] + located.namesakes.map { ($0.cluster, $0.node) }).sorted(by: <)

@@ -1,10 +1,12 @@
 import FlotillaWire
 import NIOCore
 
-/// Keep-alives for the client's sessions. They also tell a server the connection to which it must send the messages for a
-/// session, which is called attaching here.
+/// Keep-alives for the client's sessions. A keep-alive also *attaches* the session: it tells a member over which
+/// connection to send the session's messages.
 extension ClientCore {
-    /// - Parameter session: `ClientSession.number`.
+    /// Sends a keep-alive every `interval`, for as long as the session is the cluster's current session.
+    ///
+    /// - Parameter session: The session's `ClientSession.number`.
     func scheduleKeepAlive(_ session: UInt64, of cluster: ClusterRoute, every interval: TimeAmount) {
         eventLoop.assumeIsolated().scheduleTask(in: interval) {
             guard cluster.session.isCurrent(session), !self.isShutDown else { return }
@@ -25,7 +27,7 @@ extension ClientCore {
         cluster.session.isSendingKeepAlive = true
         let sent = NIODeadline.now()
         if cluster.silentSince == nil { cluster.silentSince = sent }
-        // A second one would only wait behind the first, so it is repeated no sooner than the next is due.
+        // Do not time out before the next keep-alive is due, because a resent request would only queue behind this one.
         let patience = max(Self.openingTime, .nanoseconds(cluster.session.lease.nanoseconds / 3))
         connection.send(
             PendingRequest(request: .keepSessions(leader.uid, [id]), deadline: sent + patience) { result in
@@ -50,7 +52,8 @@ extension ClientCore {
             return flush(cluster)
         }
         if error.code == .forbidden {
-            // The access file has changed. Whoever takes messages must know that none come any more.
+            // The client has lost its permission in the access file. Fail the message streams, so that their readers do
+            // not wait indefinitely.
             endMessages(of: cluster, error)
             dropSession(of: cluster)
             return flush(cluster)
@@ -61,8 +64,8 @@ extension ClientCore {
         }
     }
 
-    /// Tells the member on the client's own node about the session, so that it can send the messages that a state
-    /// machine wants sent from there.
+    /// Sends a keep-alive to the member on the client's home node, so that this member can deliver the state machine's
+    /// local messages to the session.
     func attachAtHome(_ cluster: ClusterRoute) {
         guard configuration.home != nil, let (id, number) = cluster.session.current.map({ ($0.id, $0.number) })
         else { return }
@@ -77,37 +80,39 @@ extension ClientCore {
         }
         let wasMissed = cluster.session.mustAttachAtHome
         cluster.session.mustAttachAtHome = false
-        // The member answers `notLeader` unless it leads. Only the leader decides whether the session is alive.
+        // Most errors are ignored. A follower responds with `notLeader`, and only the leader decides whether the
+        // session has expired.
         connection.send(
             PendingRequest(request: .keepSessions(member.uid, [id]), deadline: .now() + Self.openingTime) { result in
                 guard cluster.session.isCurrent(number) else { return }
-                // Another server has replaced the member.
+                // The home node no longer hosts this member, so look up its replacement.
                 if case .failure(let error) = result, error.code == .unknownServer {
                     return self.lookForHomeMember(of: cluster)
                 }
-                // The messages that this member has sent in the meantime are lost.
+                // An earlier attempt to attach failed, so tell the readers that messages from this member may have been
+                // lost.
                 if wasMissed { self.yield(.interrupted, of: cluster) }
             })
     }
 
-    /// Asks the leader for the current members, since the client's own node may have one by now.
+    /// Asks the leader for the current members, because the client's home node may have gained a member.
     private func lookForHomeMember(of cluster: ClusterRoute) {
         cluster.session.mustAttachAtHome = true
         if let leader = cluster.leader { ask(cluster, LocateQuestion(address: leader.address, waits: true)) }
     }
 
-    /// The member on the client's own node.
+    /// Returns the cluster's member on the client's home node, if there is one.
     func homeMember(of cluster: ClusterRoute) -> Member? {
         configuration.home.flatMap { home in cluster.located?.configuration.members.first { $0.id.node == home } }
     }
 
-    /// Tries `attachAtHome` again for the clusters for which it could not be done.
+    /// Retries `attachAtHome` for all clusters whose session is not yet attached to the member on the home node.
     func retryAttachAtHome() {
         for cluster in clusters { retryAttachAtHome(of: cluster) }
     }
 
     func retryAttachAtHome(of cluster: ClusterRoute) {
-        // While there is no such member, each keep-alive looks for one.
+        // Do nothing while the home node has no member. Each keep-alive checks again for such a member.
         guard cluster.session.mustAttachAtHome, homeMember(of: cluster) != nil else { return }
         attachAtHome(cluster)
     }

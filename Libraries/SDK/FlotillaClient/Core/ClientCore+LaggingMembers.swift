@@ -2,7 +2,7 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient {
-    /// Notes that the member whose local query has just timed out is behind. The leader gets the local queries until the
+    /// Marks the member whose local query has just timed out as lagging. Local queries go to the leader until that
     /// member has caught up.
     package func avoidLaggingMember() {
         client.eventLoop.execute { [core = client.core, name] in core.value.avoidLaggingMember(of: name) }
@@ -17,12 +17,13 @@ extension ClientCore {
         checkLater(member, of: cluster)
     }
 
-    /// The server that operations of a kind are sent to.
+    /// Returns the member to which operations of the given kind are sent, or `nil` if that member is not known.
     func target(of kind: OperationKind, in cluster: ClusterRoute) -> Target? {
         kind != .localQuery || cluster.laggingMember != nil && isUsable(cluster.leader) ? cluster.leader : cluster.local
     }
 
-    /// Asks a member every second whether it has applied what the client has seen.
+    /// Asks a lagging member every second whether it has applied the latest log index that the client has seen. Clears
+    /// `laggingMember` unless the request times out.
     private func checkLater(_ member: Target, of cluster: ClusterRoute) {
         eventLoop.assumeIsolated().scheduleTask(in: .seconds(1)) { [self] in
             guard cluster.laggingMember == member else { return }

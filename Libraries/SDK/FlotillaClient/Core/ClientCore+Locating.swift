@@ -3,22 +3,24 @@ import Logging
 import NIOCore
 
 extension ClientCore {
-    /// How long a node may wait for a leader before it answers where a cluster is.
+    /// How long a node may wait for a leader to be elected before it responds to a `locate` request.
     static let locateWait = TimeAmount.seconds(2)
 
-    /// The shortest pause between rounds for a cluster that nobody waits for. It may be gone for good.
+    /// The minimum pause between rounds of `locate` requests if only a session keep-alive needs the cluster, which may
+    /// be permanently unavailable.
     private static let slowLocatePause = TimeAmount.seconds(1)
 
     private static let memberCheckInterval = TimeAmount.seconds(5)
 
-    /// Starts rounds of questions for a cluster's members and leader, unless they are going on already.
+    /// Starts periodic rounds of `locate` requests to find a cluster's members and leader, unless the rounds are
+    /// already running.
     func startLocating(_ cluster: ClusterRoute) {
         if cluster.isLocating {
-            // The rounds are slow, but somebody is waiting by now: the next one starts at once.
+            // If the rounds were slowed down but a caller is now waiting, start the next round immediately.
             guard cluster.locatesSlowly, !cluster.isOnlyKeptAlive else { return }
             cluster.nextLocating?.cancel()
         } else {
-            // Nodes that had no member then may have one now.
+            // Discard the results of the previous search, because a node that had no member then may have one now.
             cluster.addressesWithoutMember = []
             cluster.addressesRefusing = []
             cluster.hasMemberWithoutLeader = false
@@ -27,8 +29,8 @@ extension ClientCore {
         locateRound(cluster)
     }
 
-    /// Ends the rounds once the servers that are needed are connected. The next time one is lost, questions start at
-    /// once.
+    /// Stops the rounds of `locate` requests once the required members are connected. Resets the backoff, so that the
+    /// next search starts with short pauses.
     func stopLocatingIfFound(_ cluster: ClusterRoute) {
         guard cluster.isLocating, !needsLocating(cluster) || isShutDown else { return }
         cluster.nextLocating?.cancel()
@@ -36,12 +38,13 @@ extension ClientCore {
         cluster.locateBackOff.reset()
     }
 
-    /// Asks all candidates, and repeats that after a pause for as long as a server is needed.
+    /// Sends a `locate` request to all candidate addresses, and repeats after a pause until the required members are
+    /// connected.
     private func locateRound(_ cluster: ClusterRoute) {
         stopLocatingIfFound(cluster)
         guard needsLocating(cluster), !isShutDown else { return }
-        // Scheduled first: if a connection fails at once, its handler must see that rounds are going on, and not start
-        // more.
+        // Schedule the next round before connecting. If a connection fails synchronously, its handler must see that a
+        // search is running, and not start another one.
         cluster.locatesSlowly = cluster.isOnlyKeptAlive
         let pause = max(cluster.locateBackOff.next(), cluster.isOnlyKeptAlive ? Self.slowLocatePause : .zero)
         cluster.nextLocating = eventLoop.assumeIsolated().scheduleTask(in: pause) {
@@ -52,19 +55,20 @@ extension ClientCore {
             connect(link(address, lane: 0))
             ask(cluster, at: address)
         }
-        // A candidate that does not answer for long must not keep the client from asking the other nodes.
+        // Widen the search as soon as any candidate reports no member, so that a slow candidate does not delay the
+        // requests to the other nodes.
         if !isOwnStore(cluster), !cluster.addressesWithoutMember.isEmpty { askAllNodes(cluster) }
     }
 
-    /// The addresses at which a member of the cluster may be: the endpoints and the known members, and if these don't
-    /// have one, all nodes that any of them knows.
+    /// Returns the addresses to ask for the cluster's location: the endpoints and the known members, plus all
+    /// discovered nodes if `asksAllNodes` is set.
     func candidates(for cluster: ClusterRoute) -> [NodeAddress] {
         let near = endpoints + cluster.memberAddresses.filter { !endpoints.contains($0) }
         guard cluster.asksAllNodes else { return near }
         return near + nodesBeyondEndpoints.map(\.address).filter { !near.contains($0) }
     }
 
-    /// Asks all nodes that any connected node knows where the cluster is.
+    /// Widens the search for a cluster to all nodes that any connected node knows.
     func askAllNodes(_ cluster: ClusterRoute) {
         cluster.asksAllNodes = true
         discoverNodes()
@@ -84,7 +88,8 @@ extension ClientCore {
         return link(target.address, lane: 0).connection != nil
     }
 
-    /// Asks a node for the servers that are needed, if it is connected and not being asked already.
+    /// Sends a node the `locate` requests for the leader or local member that the client needs, unless the node is
+    /// disconnected or the same request is in flight.
     func ask(_ cluster: ClusterRoute, at address: NodeAddress) {
         if cluster.wantsLeader { ask(cluster, LocateQuestion(address: address, waits: true)) }
         if cluster.wantsLocal { ask(cluster, LocateQuestion(address: address, waits: false)) }
@@ -105,7 +110,7 @@ extension ClientCore {
         ensureSweep()
     }
 
-    /// Handles the answer of a node to the question where a cluster is.
+    /// Handles a node's response to a `locate` request.
     func handleLocateAnswer(
         _ cluster: ClusterRoute, from address: NodeAddress, _ answer: Result<ClientResponse, FlotillaError>
     ) {
@@ -149,11 +154,12 @@ extension ClientCore {
         case .success: break
         case .failure(let error) where error.code == .forbidden:
             cluster.addressesRefusing.insert(address)
-            // A node may have another access file than the others, at least for a moment.
+            // Fail only if no other node can help, because the nodes' access files can differ, at least briefly.
             if candidates(for: cluster).allSatisfy({ saysNothing($0, of: cluster) }) { fail(cluster, error) }
         case .failure(let error) where error.code == .noLeader:
             cluster.hasMemberWithoutLeader = true
-            // That server may be left over from a cluster that has moved to other nodes.
+            // Ask all nodes, because a member without a leader may be left over from a cluster that has moved to other
+            // nodes.
             if !isOwnStore(cluster), !cluster.asksAllNodes { askAllNodes(cluster) }
         case .failure(let error):
             cluster.addressesDisowning.insert(address)
@@ -167,16 +173,17 @@ extension ClientCore {
         failIfUnknownEverywhere(cluster)
     }
 
-    /// Whether nothing can be learned about a cluster at an address.
+    /// Returns whether the node at `address` cannot help to locate the cluster, because it denies access, hosts no
+    /// member or is unreachable.
     private func saysNothing(_ address: NodeAddress, of cluster: ClusterRoute) -> Bool {
         cluster.addressesRefusing.contains(address) || cluster.addressesWithoutMember.contains(address)
             || isOutOfReach(address)
     }
 
-    /// Fails everything that waits for a cluster, if all nodes say that they host no member.
+    /// Fails all pending operations of a cluster with `unknownCluster` if all nodes report that they host no member.
     ///
-    /// Endpoints and nodes of known members that can't be reached may still host one, so the client waits for these. It
-    /// also waits while several nodes are silent.
+    /// Keeps waiting while an endpoint or the node of a known member is unreachable, or while several nodes are
+    /// unreachable, because those nodes may host the cluster.
     func failIfUnknownEverywhere(_ cluster: ClusterRoute) {
         let open = candidates(for: cluster).filter { !cluster.addressesWithoutMember.contains($0) }
         guard !cluster.addressesWithoutMember.isEmpty, open.allSatisfy(isOutOfReach) else { return }
@@ -186,9 +193,11 @@ extension ClientCore {
         fail(cluster, FlotillaError(.unknownCluster, noMemberMessage(cluster)))
     }
 
-    /// Whether so many nodes of the fleet are silent that they may have a majority of a cluster of three.
+    /// Returns whether at least two nodes are unreachable, which is enough to host the majority of a three-member
+    /// cluster.
     ///
-    /// - Parameter roster: shows the nodes that run without their earlier disks. These disks are silent, too.
+    /// - Parameter roster: Used to find nodes that now run on a different data directory. Their earlier directories
+    ///   also count as unreachable nodes.
     func mayBeOnSilentNodes(_ cluster: ClusterRoute, roster: Roster? = nil) -> Bool {
         let earlierDisks = roster?.nodes.filter { row in
             let namesakes = connectedNodes.map(\.node).filter { $0.name == row.name }
@@ -199,7 +208,7 @@ extension ClientCore {
         return !isOwnStore(cluster) && Set(names).count > 1
     }
 
-    /// Fails everything that waits for a cluster.
+    /// Fails all unsent operations, waiters and message streams of a cluster with `error`, and drops the session.
     func fail(_ cluster: ClusterRoute, _ error: FlotillaError) {
         cluster.addressesWithoutMember = []
         cluster.addressesRefusing = []
@@ -214,7 +223,8 @@ extension ClientCore {
         endTurn()
     }
 
-    /// An error message: the nodes that host no member of the cluster, and those that could not be asked.
+    /// Returns an error message that lists the nodes that host no member of the cluster, and the nodes that were
+    /// unreachable.
     func noMemberMessage(_ cluster: ClusterRoute) -> String {
         let nodes = Set(cluster.addressesWithoutMember.compactMap { link($0, lane: 0).node?.name })
         let names = nodes.sorted().map(\.description)
@@ -223,15 +233,16 @@ extension ClientCore {
         return "\(names.isEmpty ? "no node has a" : "\(who) no") member of cluster \(cluster.name)\(silent)"
     }
 
-    /// Asks a leader that has just answered for its members now and then, if the client knows few nodes. A cluster may grow under
-    /// one leader, and the client would know nobody else to ask when that fails.
+    /// Periodically asks the leader for the current members if the client knows fewer than three addresses. A cluster
+    /// can grow without a leader change, and the client would otherwise know no other node to ask when the leader
+    /// fails.
     func learnNewMembers(of cluster: ClusterRoute, at now: NIODeadline) {
         guard cluster.nextMemberCheck <= now, let leader = cluster.leader else { return }
         cluster.nextMemberCheck = now + Self.memberCheckInterval
         if candidates(for: cluster).count < 3 { ask(cluster, LocateQuestion(address: leader.address, waits: true)) }
     }
 
-    /// Asks all candidates once who leads, since the known leader did not answer in time.
+    /// Asks all candidate nodes once for the current leader. Called when the known leader has not responded in time.
     func suspectLeader(of cluster: ClusterRoute) {
         for address in candidates(for: cluster) {
             connect(link(address, lane: 0))
@@ -256,7 +267,7 @@ extension ClientCore {
         ensureSweep()
     }
 
-    /// Answers those who wait for a leader, if one is known and connected.
+    /// Completes the pending `waitForLeader` calls, if a leader is known and connected.
     func answerLeaderWaiters(of cluster: ClusterRoute) {
         guard !cluster.leaderWaiters.isEmpty, let located = located(cluster) else { return }
         let waiters = cluster.leaderWaiters
@@ -264,22 +275,22 @@ extension ClientCore {
         for waiter in waiters { waiter.complete(.success(located)) }
     }
 
-    /// Where the cluster is, if its leader is known and connected.
+    /// Returns the cluster's members and leader, or `nil` unless the leader is known and connected.
     private func located(_ cluster: ClusterRoute) -> Located? {
         guard var located = cluster.located, let leader = cluster.leader, isUsable(leader) else { return nil }
-        // A hint in an error may have named another leader than the last answer did.
+        // Use the current leader, because a leader hint in an error may be newer than the last `locate` response.
         located.leader = leader.uid
         return located
     }
 
-    /// Forgets the leader of a cluster, which has said that it does not lead, or does not answer.
+    /// Discards the cached leader of a cluster, after that member has denied being the leader or has failed to respond.
     func forgetLeader(_ server: ServerUID, of name: ClusterName, hint: ServerID?) {
         cluster(name).deposed(server, hint: hint)
         cluster(name).located?.leader = nil
     }
 
-    /// Forgets all about a cluster that the endpoint's node has left. The next cluster of that name is another one, and
-    /// the other nodes of the old one must not be asked any more.
+    /// Discards all cached state of a cluster that the endpoint's node has left. The next cluster with this name will
+    /// have a different ID, and the client must no longer ask the old cluster's nodes.
     func forget(cluster name: ClusterName) {
         let cluster = cluster(name)
         dropSession(of: cluster)

@@ -1,9 +1,10 @@
 import FlotillaWire
 
-/// Rejects operations that are not meant for the cluster that was found. Another state machine might decode them as
-/// something else, and a later cluster of the same name has another history.
+/// Rejects operations if the located cluster has a different state machine or cluster ID than their handle expects. A
+/// different state machine could misinterpret the operations, and a later cluster with the same name has a different
+/// history.
 extension ClientCore {
-    /// Why the operations of a route must not go to the cluster; `nil` if they may.
+    /// Returns an error if the cluster's ID or state machine differs from what the route expects, and `nil` otherwise.
     private func mismatch(_ route: Int, _ cluster: ClusterRoute) -> FlotillaError? {
         guard let expected = expectations[route], let located = cluster.located else { return nil }
         if let identity = expected.identity, identity != located.cluster {
@@ -15,7 +16,8 @@ extension ClientCore {
             "cluster \(cluster.name) has the state machine '\(located.machine)', and this is for '\(machine)'")
     }
 
-    /// Fails such operations among the new ones, if their clusters are known already.
+    /// Fails newly submitted operations that expect a different cluster ID or state machine, if their cluster is
+    /// already located.
     func rejectMismatches(_ frames: [SubmittedFrame]) {
         guard !expectations.isEmpty else { return }
         var isAnyRejected = false
@@ -28,7 +30,7 @@ extension ClientCore {
         if isAnyRejected { endTurn() }
     }
 
-    /// Fails such operations among the queued ones of a cluster.
+    /// Fails the cluster's queued operations that expect a different cluster ID or state machine.
     func rejectMismatches(of cluster: ClusterRoute) {
         guard !expectations.isEmpty else { return }
         for number in queued(of: cluster) { rejectIfMismatched(number, cluster) }

@@ -37,7 +37,7 @@ extension ClientCore: NodeConnectionDelegate {
             counters.answered += UInt64(answered)
             releaseAtEndOfTurn(answered, bytes: answeredBytes)
         }
-        // Consecutive answers usually belong to the same route and pipeline, which are then looked up only once.
+        // Cache the route and the pipeline across iterations, because consecutive results usually share them.
         var route = -1
         var cluster: ClusterRoute?
         var isLeaderNoted = false
@@ -80,7 +80,8 @@ extension ClientCore: NodeConnectionDelegate {
         }
     }
 
-    /// Resets what counts refusals of a cluster, since it has answered.
+    /// Resets the rejection count and the backoff of a route's cluster after a successful result, and returns the
+    /// cluster.
     private func noteAnswer(fromRoute number: Int) -> ClusterRoute {
         let (cluster, _) = route(number)
         cluster.refusals = 0
@@ -98,7 +99,8 @@ extension ClientCore: NodeConnectionDelegate {
             if rejections.error.code == .busy { counters.busyRejections += 1 }
             if shouldResend(number, after: rejections.error) {
                 table[number].refusal = rejections.error
-                // If the frame names the same command again, it is not found.
+                // Invalidate the correlation number now, so that a duplicate in the same frame does not resend the
+                // operation twice.
                 table[number].generation &+= 1
                 again.append(number)
             } else if rejections.error.code == .replyGone {
@@ -108,14 +110,14 @@ extension ClientCore: NodeConnectionDelegate {
             }
         }
         guard !again.isEmpty else { return }
-        // A rejections frame comes from one server, so there is only one cluster, unless the node is faulty.
+        // A `rejections` frame comes from one member, so it concerns a single cluster unless the node is faulty.
         let refused = Set(again.map { table[$0].route }).sorted().map { route($0).0 }
         let locals = again.contains { table[$0].kind == .localQuery }
         resend(again)
         for cluster in refused { react(to: rejections, of: cluster, local: locals) }
     }
 
-    /// Whether a rejected operation is to be sent again.
+    /// Returns whether a rejected operation should be resent. Also drops the session if the session has expired.
     private func shouldResend(_ number: Int, after error: FlotillaError) -> Bool {
         switch error.code {
         case .outcomeUnknown:

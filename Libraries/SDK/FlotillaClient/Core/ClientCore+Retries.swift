@@ -2,10 +2,10 @@ import DequeModule
 import FlotillaWire
 import NIOCore
 
-/// Sends operations again that were not done, and those for which it does no harm: queries, and commands of a session,
-/// which the cluster applies only once.
+/// Resends operations that are known not to have been applied, and operations that are safe to repeat: queries, and
+/// commands of a session, which the cluster deduplicates.
 extension ClientCore {
-    /// Queues operations to be sent again, in this order and before those that were never sent.
+    /// Queues operations for resending, in the given order and ahead of operations that were never sent.
     func resend(_ numbers: [Int]) {
         for number in numbers {
             let (cluster, lane) = route(table[number].route)
@@ -25,17 +25,17 @@ extension ClientCore {
         }
     }
 
-    /// Sends operations again whose answers won't arrive any more: queries, and commands of a session in the order in
-    /// which they were first sent.
+    /// Resends queries and session commands whose responses will never arrive, and marks the commands as possibly
+    /// applied. Commands keep their original order.
     func resendUncertain(_ numbers: [Int]) {
         for number in numbers where !table[number].kind.isQuery { table[number].isUncertain = true }
         resend(numbers.sorted { table[$0].serial < table[$1].serial })
     }
 
-    /// The frame that an operation is copied to for a retry.
+    /// Returns the queued frame into which an operation is copied for a retry.
     ///
-    /// Sealed commands have their serials already. Their frames go first and never wait for room in the session: their
-    /// answers are what makes room for the others.
+    /// A *sealed* command already has its session serial number. Frames of sealed commands are sent first and never
+    /// wait for the session's window of serial numbers, because only their replies can advance that window.
     private func retryFrame(
         _ cluster: ClusterRoute, lane: Int, kind: OperationKind, isSealed: Bool, length: Int
     ) -> OutFrame {
@@ -49,12 +49,13 @@ extension ClientCore {
         return frame
     }
 
-    /// The operations that wait for their answer on a connection.
+    /// Returns the slot numbers of the operations that were sent over a connection and are waiting for a response.
     func sent(over connection: NodeConnection) -> [Int] {
         table.open { if case .sent(connection.number) = $0.state { true } else { false } }
     }
 
-    /// Stops waiting for what a former leader says about a session, so that the new leader is asked at once.
+    /// Fails the pending requests to open or keep a session that were sent to a former leader, so that they are retried
+    /// with the new leader without waiting for a timeout.
     func abandonSessionRequests(to former: Target) {
         guard let connection = link(former.address, lane: 0).connection else { return }
         let error = FlotillaError(.notLeader, "another member is now the leader")
@@ -80,7 +81,8 @@ extension ClientCore {
         }
     }
 
-    /// Sends operations to the leader that another server has not answered yet: it may be cut off or hang.
+    /// Resends to the current leader the operations that are still pending at another member, because that member may
+    /// be partitioned or hung.
     func resendToLeader(of cluster: ClusterRoute) {
         guard let leader = cluster.leader else { return }
         let connections = Set(
@@ -93,7 +95,8 @@ extension ClientCore {
         resendUncertain(stray)
     }
 
-    /// Called when a leader has been silent for too long. Asks the other nodes who leads, if anything waits for it.
+    /// Called when the leader has not responded for `suspicionTimeout`. Asks the nodes for the current leader if an
+    /// operation or keep-alive is pending.
     func suspectSilentLeader(of cluster: ClusterRoute, _ now: NIODeadline) {
         let isWaiting =
             cluster.session.isSendingKeepAlive

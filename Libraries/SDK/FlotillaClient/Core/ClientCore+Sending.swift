@@ -3,8 +3,8 @@ import FlotillaWire
 import NIOCore
 
 extension ClientCore {
-    /// Writes the waiting frames of a cluster, as far as its servers are known and connected and their connections can
-    /// take more.
+    /// Writes a cluster's queued frames, provided that the target member is known and connected, and the connection is
+    /// writable.
     func flush(_ cluster: ClusterRoute) { flush(CollectionOfOne(cluster)) }
 
     /// Writes the waiting frames of several clusters. Each connection is flushed only once: with many clusters, a
@@ -57,7 +57,8 @@ extension ClientCore {
         if !unflushed.contains(connection) { unflushed.append(connection) }
     }
 
-    /// Whether the session has enough free serials for the commands of a frame. Answers to earlier commands free some.
+    /// Returns whether the session's window has enough free serial numbers for the commands of a frame. Replies to
+    /// earlier commands advance the window.
     private func hasCapacity(for frame: OutFrame, _ cluster: ClusterRoute) -> Bool {
         cluster.session.current.map { frame.unsealedCount <= $0.room } ?? true
     }
@@ -75,13 +76,13 @@ extension ClientCore {
         return true
     }
 
-    /// Frees the operations of a cluster that have ended before they were sent. The client stops looking for the cluster if
-    /// nothing else waits for it.
+    /// Removes operations that failed or were cancelled before they were sent from the cluster's queued frames. If
+    /// nothing remains queued, the client can stop searching for the cluster.
     func dropAbandoned(of cluster: ClusterRoute) {
         cluster.hasAbandoned = false
         func compacted(_ frames: Deque<OutFrame>) -> Deque<OutFrame> {
             let kept = frames.map { frame in
-                // A frame is copied only if that frees half of it.
+                // Copy a frame only if at least half of its operations can be dropped.
                 2 * frame.abandonedCount < frame.slots.count ? frame : withoutAbandoned(frame)
             }
             return Deque(kept.filter { !$0.slots.isEmpty })
@@ -94,7 +95,8 @@ extension ClientCore {
         }
     }
 
-    /// A copy of the frame without the operations that have ended. These must not be sent.
+    /// Returns a copy of the frame without the operations that have already failed or been cancelled, which must not be
+    /// sent.
     private func withoutAbandoned(_ frame: OutFrame) -> OutFrame {
         let kept = OutFrame(kind: frame.kind)
         for number in frame.slots where table[number].frame === frame {
@@ -104,8 +106,8 @@ extension ClientCore {
         return kept
     }
 
-    /// Sends nothing to a cluster for a moment, after it had no room or commands went back and forth between its
-    /// servers.
+    /// Stops sending to a cluster for a backoff period, after the cluster was busy or its members repeatedly redirected
+    /// the client.
     func pause(_ cluster: ClusterRoute) {
         let pause = cluster.refusalBackOff.next()
         cluster.pausedUntil = .now() + pause

@@ -1,7 +1,7 @@
 import FlotillaWire
 import NIOCore
 
-/// Messages that clusters send to the client's sessions unasked.
+/// Handles the messages that clusters push to the client's sessions.
 extension ClientCore {
     /// Starts to collect the messages that a cluster sends to the session.
     func listen(to name: ClusterName) -> Result<(SessionID, SessionInbox, AsyncStream<Void>), FlotillaError> {
@@ -17,14 +17,15 @@ extension ClientCore {
         let (inbox, arrivals) = SessionInbox.make()
         cluster.listeners.append(inbox)
         ensureWatching()
-        // Without listeners, the client did not attach the session again after changes of connections and leaders.
+        // Tell the leader which connection to use for messages. Without listeners, the client skips this step after a
+        // change of connection or leader.
         if cluster.session.attachedTo == nil || cluster.session.attachedTo != cluster.leader?.uid {
             reattach(cluster)
         }
         return .success((SessionID(session.id), inbox, arrivals))
     }
 
-    /// Handles events that a server has sent to a session.
+    /// Passes the events that a member has sent to a session on to the session's listeners.
     func receive(_ events: SessionEvents) {
         let told = clusters.first { cluster in
             cluster.session.current?.id == events.session.rawValue
@@ -51,15 +52,15 @@ extension ClientCore {
         }
     }
 
-    /// The server that sent the messages does not lead any more. The next leader must learn where the session's client
-    /// is.
+    /// Handles a member's notice that it is no longer the leader. Sends a keep-alive, so that the next leader learns
+    /// the session's connection.
     private func noteDeposed(_ server: ServerUID, _ cluster: ClusterRoute) {
         cluster.deposed(server, hint: nil)
         reattach(cluster)
     }
 
-    /// Sends the leader a keep-alive at once. A leader sends messages over the connection on which it has last heard of
-    /// the session.
+    /// Sends the leader a keep-alive immediately if the session has listeners. A leader sends a session's messages over
+    /// the connection on which it last heard from the session.
     func reattach(_ cluster: ClusterRoute) {
         cluster.session.attachedTo = nil
         guard !cluster.listeners.isEmpty, cluster.session.current != nil else { return }
@@ -67,16 +68,17 @@ extension ClientCore {
         keepSessionAlive(of: cluster)
     }
 
-    /// Notes that a leader knows the connection of the session's client.
+    /// Records that a leader knows the session's connection. If the leader or the connection has changed, tells the
+    /// listeners that messages may have been lost.
     func noteAttached(_ cluster: ClusterRoute, to leader: Target) {
         let wasElsewhere = cluster.session.attachedTo != leader.uid
         cluster.session.attachedTo = leader.uid
         if wasElsewhere { yield(.interrupted, of: cluster) }
     }
 
-    /// Ends the streams of messages.
+    /// Finishes all message streams of a cluster's session.
     ///
-    /// - Parameter error: is thrown to those who take messages; `nil` for a normal end.
+    /// - Parameter error: The error that the streams throw to their readers, or `nil` to finish normally.
     func endMessages(of cluster: ClusterRoute, _ error: FlotillaError? = nil) {
         for listener in cluster.listeners {
             if let error { _ = listener.add(.ended(error)) }

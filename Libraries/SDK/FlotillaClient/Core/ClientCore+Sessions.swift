@@ -2,7 +2,8 @@ import FlotillaWire
 import Logging
 import NIOCore
 
-/// The client's sessions: opened before the first command to a cluster, and opened again when one has ended.
+/// Manages the client's sessions. A session is opened before the first command to a cluster, and is replaced after it
+/// has expired.
 extension ClientCore {
     /// How long a leader may take to open a session before the client asks again.
     static let openingTime = TimeAmount.seconds(2)
@@ -29,7 +30,8 @@ extension ClientCore {
         for waiter in waiters { waiter.complete(result) }
     }
 
-    /// Whether commands may be sent to a cluster. If they need a session first, starts to open one.
+    /// Returns whether commands can be sent to a cluster now. If a session is required and missing, starts opening the
+    /// session and returns `false`.
     func ensureSession(_ cluster: ClusterRoute) -> Bool {
         guard configuration.exactlyOnce, cluster.session.current == nil else { return true }
         guard !cluster.session.isOpening else { return false }
@@ -52,8 +54,8 @@ extension ClientCore {
         let deadline = asked + Self.openingTime + .milliseconds(500)
         connection.send(
             PendingRequest(request: request, deadline: deadline) { [meant = cluster.located?.cluster] result in
-                // The cluster may have been deleted and started again under its name. The session's number means
-                // nothing in the new one.
+                // Discard the result if the cluster was deleted and recreated under the same name in the meantime,
+                // because the session ID is not valid in the new cluster.
                 let isOther = cluster.located?.cluster != meant
                 let gone = FlotillaError(.unknownServer, "\(cluster.name) now names a different cluster")
                 self.sessionOpened(isOther ? .failure(gone) : result, of: cluster, by: target, asked: asked)
@@ -77,7 +79,7 @@ extension ClientCore {
         case _ where refusal.isCertainlyNotApplied: cluster.deposed(server.uid, hint: refusal.leader)
         default:
             if refusal.code == .forbidden { endMessages(of: cluster, refusal) }
-            // The cluster may work again later, and those who take its messages have no deadline.
+            // Keep retrying if the session has listeners, because they have no deadline and the cluster may recover.
             let isRepeated = !cluster.listeners.isEmpty
             cluster.session.isOpening = isRepeated
             failQueuedCommands(of: cluster, refusal)
@@ -123,7 +125,7 @@ extension ClientCore {
         }
     }
 
-    /// The operations that wait to be sent to a cluster.
+    /// Returns the slot numbers of the operations that are waiting to be sent to a cluster.
     func queued(of cluster: ClusterRoute) -> [Int] {
         table.open(ofRoutes: cluster.routeNumbers) { slot in
             if case .queued = slot.state { true } else { false }
@@ -132,8 +134,8 @@ extension ClientCore {
 
     // MARK: Ending
 
-    /// Drops the session of a cluster, since it has ended. Waiting commands move to the next session, if they were
-    /// certainly not applied in this one.
+    /// Discards a cluster's session after the session has expired or become invalid. Queued commands move to the next
+    /// session if they were certainly not applied in the old session.
     func dropSession(of cluster: ClusterRoute) {
         guard let session = cluster.session.current else { return }
         logger.info("session ended", metadata: ["cluster": "\(cluster.name)", "session": "\(session.id)"])
@@ -144,9 +146,9 @@ extension ClientCore {
         }
     }
 
-    /// Prepares a command for the next session, or fails it if it may have been applied in the old one.
+    /// Prepares a command for the next session, or fails the command if it may have been applied in the old session.
     ///
-    /// - Returns: whether the command is to be sent.
+    /// - Returns: Whether the command should be sent.
     func moveToNextSession(_ number: Int) -> Bool {
         if table[number].isUncertain {
             let error = FlotillaError(.sessionExpired, "the session has ended")
@@ -157,9 +159,9 @@ extension ClientCore {
         return true
     }
 
-    /// Tells the leaders that the sessions are not needed any more.
+    /// Asks the leaders to close the client's sessions.
     ///
-    /// - Parameter complete: called once each leader has answered, or the deadline has passed.
+    /// - Parameter complete: Called when every leader has responded or the deadline has passed.
     func endSessions(by deadline: NIODeadline, complete: @escaping () -> Void) {
         let sessions = clusters.filter { !$0.session.mustOutliveClient }.compactMap { cluster in
             cluster.leader.flatMap { leader in cluster.session.current.map { (leader: leader, id: $0.id) } }

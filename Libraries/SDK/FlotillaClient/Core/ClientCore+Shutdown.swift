@@ -4,7 +4,7 @@ import NIOCore
 extension ClientCore {
     static let closed = FlotillaError(.shuttingDown, "the client was shut down")
 
-    /// Ends all sessions, fails everything that is open, and closes all connections.
+    /// Closes all sessions, fails all pending operations and requests, and closes all connections.
     func shutDown() {
         guard !isShutDown else { return }
         submissions.shutDown()

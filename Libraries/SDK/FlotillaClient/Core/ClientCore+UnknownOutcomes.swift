@@ -2,8 +2,8 @@ import FlotillaWire
 
 /// Decides whether an operation that fails has an unknown outcome.
 extension ClientCore {
-    /// Fails an operation that was given up: with `outcomeUnknown` if it is a command that may be applied, otherwise
-    /// with `error`.
+    /// Fails an operation for which the client has stopped waiting. The error is `outcomeUnknown` for a command that
+    /// may have been applied, and `error` otherwise.
     func finish(_ number: Int, abandonedBecause error: any Error, what: String) {
         if table[number].mayBeApplied {
             counters.unknowns += 1
@@ -16,7 +16,8 @@ extension ClientCore {
         }
     }
 
-    /// The server that an operation was sent to; `nil` if it still waits to be sent, or the connection is lost.
+    /// Returns the member to which an operation was sent, or `nil` if the operation is still queued or its connection
+    /// is lost.
     func serverAsked(_ slot: Slot) -> ServerID? {
         guard case .sent(let connection) = slot.state,
             let node = links.lazy.compactMap(\.connection).first(where: { $0.number == connection })?.node
@@ -24,8 +25,8 @@ extension ClientCore {
         return ServerID(cluster: route(slot.route).0.name, node: node.name)
     }
 
-    /// Fails an operation that a node has rejected for good. The rejection is only about the last copy of a command, so
-    /// if an earlier copy may be applied, the outcome is unknown.
+    /// Fails an operation that a node has rejected permanently. The rejection covers only the last attempt, so the
+    /// outcome is unknown if an earlier attempt may have been applied.
     func finish(_ number: Int, refusedBecause error: FlotillaError) {
         if error.code == .outcomeUnknown { counters.unknowns += 1 }
         guard table[number].isUncertain else { return finish(number, error) }

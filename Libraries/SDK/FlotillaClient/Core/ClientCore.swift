@@ -3,95 +3,103 @@ import FlotillaWire
 import Logging
 import NIOCore
 
-/// The state of a client and all its work. Used only on the client's event loop; nothing in it suspends.
+/// The client's internal state and logic. Used only on the client's event loop, and none of its methods suspends.
 ///
-/// **The main loop** is `drain` and `endTurn`. A turn is one tick of the event loop.
+/// **The main loop** consists of `drain` and `endTurn`. A *turn* is one tick of the event loop.
 ///
 /// 1. A caller's thread encodes a command or query, an *operation*, into a `SubmittedFrame` of the `SubmissionQueue`,
 ///    and wakes the event loop.
-/// 2. `drain` takes the submitted frames. Each operation gets a `Slot` in the `SlotTable`, whose number is part of its
-///    correlation. The frames are queued in the `ClusterRoute` of their cluster.
-/// 3. `flush` writes the frames to the right connection, once the cluster's leader is known and a session is open. Only
-///    now do commands get their serials and checksums.
-/// 4. An answer finds its slot, and resumes the caller's task or is collected in the `PipelineRecord`.
-/// 5. `endTurn` follows after each read: it frees the room of ended operations, delivers the notifications of
-///    pipelines, and calls `drain` again.
+/// 2. `drain` takes the submitted frames. Each operation gets a `Slot` in the `SlotTable`, and the slot's index becomes
+///    part of the operation's correlation number. The frames are queued in the `ClusterRoute` of their cluster.
+/// 3. `flush` writes the frames to the right connection, once the cluster's leader is known and a session is open.
+///    Commands get their serial numbers and checksums only at this point.
+/// 4. A response is matched to its slot. The result resumes the caller's task or is collected in a `PipelineRecord`.
+/// 5. `endTurn` runs after each read. It releases the capacity of completed operations, delivers the pipelines'
+///    results, and calls `drain` again.
 ///
-/// While anything is open, `sweep` checks the deadlines every 20 milliseconds.
+/// While operations are in flight, `sweep` checks their deadlines every 20 milliseconds.
 ///
-/// The parts of this class, by file:
+/// The class is split into these files:
 ///
-/// - `+Sending`, `+Receiving`, `+Retries`: frames out, frames in, and what is sent again after a failure.
+/// - `+Sending`, `+Receiving`, `+Retries`: write frames, read frames, and resend operations after a failure.
 /// - `+Locating`: finds the members and the leader of a cluster.
-/// - `+Sessions`, `+KeepAlive`, `+SessionMessages`: opens sessions, keeps them alive, and receives messages to them.
-/// - `+Deadlines`, `+Shutdown`: how operations end without an answer.
-/// - `+Connecting`, `+NodeDiscovery`, `+NodeRequests` (in Connections): connections to nodes, finding the nodes of the
-///   fleet, and requests other than commands and queries.
-/// - `+SilentConnections`, `+Balancer`, `+LaggingMembers`: ways around nodes that are silent, out of reach or behind.
+/// - `+Sessions`, `+KeepAlive`, `+SessionMessages`: open sessions, keep them alive, and receive their messages.
+/// - `+Deadlines`, `+Shutdown`: fail operations that get no response.
+/// - `+Connecting`, `+NodeDiscovery`, `+NodeRequests` (in Connections): connect to nodes, discover the fleet's nodes,
+///   and send requests other than commands and queries.
+/// - `+SilentConnections`, `+Balancer`, `+LaggingMembers`: work around unresponsive nodes, unreachable nodes and
+///   lagging members.
 final class ClientCore {
-    /// How often deadlines are checked while something is open.
+    /// How often deadlines are checked while operations or requests are pending.
     static let sweepInterval = TimeAmount.milliseconds(20)
 
     let configuration: ClientConfiguration
     let endpoints: [NodeAddress]
-    /// The node that has last answered a request that any node can answer. It is asked first the next time.
+    /// The node that responded first to the last `sendToAnyNode` request. The next such request goes to this node
+    /// first.
     var quickestNode: NodeAddress?
     let submissions: SubmissionQueue
     let eventLoop: any EventLoop
     let logger: Logger
-    /// What makes new connections encrypted; `nil` if they are not.
+    /// The TLS settings for new connections, or `nil` if TLS is not used or the certificates are not loaded yet.
     var security: TLSSettings?
-    /// Why the client has no certificates, though it needs some to connect.
+    /// The error message of the last failed attempt to load the certificates that the client needs to connect.
     var certificateProblem: String?
-    /// Looks whether the certificates change.
+    /// The task that reloads the certificate files when they change.
     var follower: Task<Void, Never>?
     let clientNumber = UInt64.random(in: 1...UInt64.max)
 
     var counters = ClientCounters()
     var table = SlotTable()
-    /// By the numbers that the submission queue has given them.
+    /// The cluster and the connection index of each route, indexed by the route number that the submission queue
+    /// assigned.
     var routes: [(route: ClusterRoute, lane: Int)?] = []
-    /// The machine and the identity that the cluster of a route must have, for the routes that name one.
+    /// The state machine name and the cluster ID that a route requires of its cluster, by route number. Routes without
+    /// such a requirement have no entry.
     private(set) var expectations: [Int: (machine: String?, identity: ClusterID?)] = [:]
-    /// In the order of their first use.
+    /// The routing state of all clusters that the client has used, in order of first use.
     private(set) var clusters: [ClusterRoute] = []
     private var clustersByName: [ClusterName: ClusterRoute] = [:]
-    /// Further routes, for queries at one member.
+    /// Additional routes for local queries that must run on one specific member.
     private var routesToMembers: [ServerID: ClusterRoute] = [:]
-    /// The clusters for which an operation has ended in this turn before it was sent.
+    /// The clusters for which a queued operation failed or was cancelled in the current turn, so that `endTurn` must
+    /// remove it from its frame.
     private var clustersWithAbandoned: [ClusterRoute] = []
-    /// The clusters for which something waits. `drain` only flushes these, since there may be thousands of idle ones.
+    /// The clusters that have pending work. `drain` flushes only these clusters, because there may be thousands of idle
+    /// clusters.
     private var clustersToFlush: [ClusterRoute] = []
     /// The connections that were written to, but not flushed yet.
     var unflushed: [NodeConnection] = []
     var pipelines: [Int: PipelineRecord] = [:]
-    /// In the order of their first use. There are few.
+    /// The client's links to nodes, in order of first use. There are few links, so a linear search is sufficient.
     var links: [NodeLink] = []
-    /// Connections that are being opened and belong to no link, by their numbers.
+    /// The connections that are being opened and are not assigned to a link, by connection number.
     var spares: [Int: (connection: NodeConnection, ended: (NodeConnection?) -> Void)] = [:]
     var balancer = BalancerSearch()
-    /// Whether the next tick for the connections is scheduled.
+    /// Whether the next periodic check for unresponsive connections is scheduled.
     var isWatching = false
-    /// See `FlotillaClient.waitBehindLongAnswers`.
+    /// Whether request deadlines are extended while large responses are arriving. Set by
+    /// `FlotillaClient.waitBehindLongAnswers`.
     var waitsBehindLongAnswers = false
     var isShutDown = false
-    /// The nodes that other nodes have named, with the addresses that they gave.
+    /// The names and addresses of the nodes that connected nodes have listed.
     var knownNodes: [NodeName: NodeAddress] = [:]
-    /// When a node has last named each of them.
+    /// The time at which each node in `knownNodes` last appeared in a node's list.
     var nodesLastListed: [NodeName: NIODeadline] = [:]
-    /// Called back once the client has tried to connect to each node.
+    /// The pending `waitForFleet` calls, which complete once the client has tried to connect to every node.
     var fleetWaiters: [FleetWaiter] = []
-    /// Called back once any node is connected.
+    /// The pending `waitUntilReachable` calls, which complete once any node is connected.
     var reachableWaiters: [(deadline: NIODeadline, complete: (Result<Void, FlotillaError>) -> Void)] = []
 
     private var nextConnectionNumber = 1
     private var dirtyPipelines: [PipelineRecord] = []
     private var freedCount = 0
     private var freedBytes = 0
-    /// Whether an operation has given up waiting for room. There may be room for those behind it then.
+    /// Whether an operation that was waiting at the limit of operations in flight has timed out or been cancelled. The
+    /// operations queued behind it may then fit within the limit.
     var hasWaiterGivenUp = false
     var sweepScheduled = false
-    /// No open operation has an earlier deadline.
+    /// A lower bound on the deadlines of all operations in flight.
     var earliestDeadline = NIODeadline.distantFuture
 
     init(
@@ -116,7 +124,7 @@ final class ClientCore {
         return nextConnectionNumber
     }
 
-    /// The route to a cluster, made at its first use.
+    /// Returns the routing state of a cluster, and creates the state on first use.
     func cluster(_ name: ClusterName) -> ClusterRoute {
         if let cluster = clustersByName[name] { return cluster }
         let cluster = makeRoute(to: name, on: nil)
@@ -124,7 +132,7 @@ final class ClientCore {
         return cluster
     }
 
-    /// The route to the member on a node, made at its first use.
+    /// Returns the route for queries to the cluster's member on `node`, and creates the route on first use.
     private func member(of name: ClusterName, on node: NodeName) -> ClusterRoute {
         let id = ServerID(cluster: name, node: node)
         let route = routesToMembers[id] ?? makeRoute(to: name, on: node)
@@ -143,20 +151,22 @@ final class ClientCore {
         return cluster
     }
 
-    /// Has the next `drain` flush a cluster, and each later one while something waits for it.
+    /// Schedules a cluster's queued frames to be written by the next `drain`. `flush` renews the mark while the cluster
+    /// has pending work.
     func markForFlush(_ cluster: ClusterRoute) {
         guard !cluster.isMarkedForFlush else { return }
         cluster.isMarkedForFlush = true
         clustersToFlush.append(cluster)
     }
 
-    /// Takes the submitted operations, and writes what can be written.
+    /// Moves newly submitted operations from the submission queue to their clusters' queues, and writes all frames that
+    /// can be sent.
     func drain() {
         var taken = submissions.drain()
         add(taken.pipelines)
         let isLate = isShutDown && !taken.frames.isEmpty
-        // The buffers are changed in place later. Moving them out one by one avoids a copy, which a second reference
-        // would cause.
+        // Move each buffer out of its frame. The buffers are later modified in place, and a second reference would
+        // trigger a copy-on-write.
         for position in taken.frames.indices {
             let buffer = taken.frames[position].removeBuffer()
             enqueue(taken.frames[position], buffer)
@@ -170,7 +180,7 @@ final class ClientCore {
         flush(waiting)
     }
 
-    /// Keeps records of new pipelines. Must be called before anything is reported to these.
+    /// Creates the records of new pipelines. Must be called before any result is reported to those pipelines.
     func add(_ new: [SubmissionQueue.NewPipeline]) {
         for (number, deliver) in new { pipelines[number] = PipelineRecord(number: number, deliver: deliver) }
     }
@@ -193,7 +203,7 @@ final class ClientCore {
         markForFlush(cluster)
     }
 
-    /// The cluster and the connection lane for a route's number.
+    /// Returns the cluster of a route number, and the index of the connection (the lane) that the route uses.
     func route(_ number: Int) -> (ClusterRoute, Int) {
         while routes.count <= number { routes.append(nil) }
         if let known = routes[number] { return known }
@@ -206,7 +216,7 @@ final class ClientCore {
         return made
     }
 
-    /// Drops a pipeline that was released. Its open operations are still notified.
+    /// Removes the record of a released pipeline, as soon as the results of its pending operations have been delivered.
     func forget(pipeline number: Int) {
         drain()
         guard let record = pipelines[number] else { return }
@@ -214,9 +224,10 @@ final class ClientCore {
         if record.isOver { pipelines[number] = nil }
     }
 
-    // MARK: - The end of an operation
+    // MARK: - Completing operations
 
-    /// Fails an operation and frees its slot. Its room is released at the end of the turn.
+    /// Fails an operation and frees its slot. The operation counts towards the limit of operations in flight until
+    /// `endTurn`.
     func finish(_ number: Int, _ error: any Error) {
         let slot = table.remove(number)
         freedCount += 1
@@ -238,13 +249,14 @@ final class ClientCore {
         }
     }
 
-    /// Counts operations that were answered. Their room is released at the end of the turn.
+    /// Records the number and size of operations that have received a result. `endTurn` subtracts them from the
+    /// operations in flight.
     func releaseAtEndOfTurn(_ count: Int, bytes: Int) {
         freedCount += count
         freedBytes += bytes
     }
 
-    /// Keeps a failure for the pipeline until the end of the turn.
+    /// Stores a failed operation's error in its pipeline's record, for delivery by `endTurn`.
     func collect(_ correlation: UInt64, isAnswer: Bool, _ error: FlotillaError, for record: PipelineRecord) {
         if record.collect(correlation, isAnswer: isAnswer, error) { dirtyPipelines.append(record) }
     }
@@ -256,8 +268,8 @@ final class ClientCore {
         return record
     }
 
-    /// Releases the room of ended operations, delivers the notifications of pipelines, and sends what was submitted in
-    /// the meantime. Must be called after everything that can end operations.
+    /// Releases the capacity of completed operations, delivers the pipelines' results, and sends newly submitted
+    /// operations. Must be called after any code that can complete operations.
     func endTurn() {
         guard freedCount > 0 || hasWaiterGivenUp || !dirtyPipelines.isEmpty else { return }
         hasWaiterGivenUp = false

@@ -1,22 +1,24 @@
 import FlotillaWire
 import NIOCore
 
-/// The client's side of a session: gives each command its serial, and knows which serials are open.
+/// The client's side of a session. Assigns each command a serial number, by which the cluster deduplicates commands,
+/// and tracks which serial numbers are open.
 ///
-/// A serial is open until the client has no more need for the command's reply. The cluster keeps replies for open
-/// serials only.
+/// A serial number is *open* until the client no longer needs the command's reply. The cluster keeps replies only for
+/// open serial numbers.
 struct ClientSession {
-    /// All open serials lie in a window of this size.
+    /// The size of the sliding window that contains all serial numbers whose replies are still needed.
     static let window = Limits.openCommandsPerSession
 
-    /// The number of the session in its cluster.
+    /// The session ID that the cluster assigned.
     let id: UInt64
-    /// The client's own number for the session. A cluster that was deleted and started again may use the same `id`
-    /// again.
+    /// A number for the session that is unique within the client. `id` is not sufficient, because a cluster that was
+    /// deleted and recreated can reuse an ID.
     let number: UInt64
     private(set) var lowestOpen: UInt64 = 1
     private var next: UInt64 = 1
-    /// One bit for each serial of the window, set if a serial above `lowestOpen` is closed.
+    /// A ring of bits, one for each serial number in the window. A bit is set if its serial number is above
+    /// `lowestOpen` and already closed.
     private var closed = [UInt64](repeating: 0, count: Int(window) / 64)
 
     init(id: UInt64, number: UInt64 = 1) {
@@ -24,7 +26,7 @@ struct ClientSession {
         self.number = number
     }
 
-    /// How many more serials can be given out now.
+    /// The number of serial numbers that can be allocated before the window is full.
     var room: Int { Int(Self.window - (next - lowestOpen)) }
 
     /// Allocates the next serial number. The session must be below its limit of open serial numbers.
@@ -34,7 +36,8 @@ struct ClientSession {
         return CommandPrefix.Session(id: id, serial: next, lowestOpenSerial: lowestOpen)
     }
 
-    /// Closes an open serial, since nobody needs the reply any more.
+    /// Marks a serial number as closed, because the client no longer needs the command's reply, and advances the window
+    /// if possible.
     mutating func close(_ serial: UInt64) {
         precondition(serial >= lowestOpen && serial < next, "serial \(serial) of a session is not open")
         guard serial == lowestOpen else {
@@ -62,9 +65,9 @@ struct ClientSession {
 
 /// The state of the client's session with one cluster.
 struct SessionState {
-    /// `nil` until a session is open, and after it has ended.
+    /// The open session, or `nil` before a session is opened and after it has expired.
     var current: ClientSession?
-    /// Whether the client is asking for a session, or pauses before it asks again.
+    /// Whether a request to open a session is in flight, or the client is waiting to retry that request.
     var isOpening = false
     /// Why the last attempt to open a session failed.
     var refusal: FlotillaError?
@@ -74,24 +77,27 @@ struct SessionState {
     var life = SessionLife()
     /// Whether the leader must be sent a keep-alive.
     var keepAliveIsDue = false
-    /// The leader that has answered the last keep-alive, and so knows the client's connection.
+    /// The leader that acknowledged the last keep-alive, and therefore knows over which connection to send the
+    /// session's messages.
     var attachedTo: ServerUID?
     /// Whether a keep-alive was sent and not answered yet.
     var isSendingKeepAlive = false
-    /// Whether a shutdown of the client must not end the session, since work under it may still run.
+    /// Whether the client's shutdown must leave the session open, because a closure may still be running under one of
+    /// the session's locks.
     var mustOutliveClient = false
-    /// The index at which the session has last left the cluster's queue.
+    /// The log index of the session's last `leave` command, which unsubscribed it from the cluster's queue state
+    /// machine.
     var leftQueueAt = LogIndex.zero
-    /// Whether the member on the client's own node must still be told about the session.
+    /// Whether the member on the client's home node still needs a keep-alive to learn the session's connection.
     var mustAttachAtHome = false
 
-    /// Whether the session with this `ClientSession.number` is open. Its `id` does not tell, since another cluster of the
-    /// same name may use that too.
+    /// Returns whether the open session has this `ClientSession.number`. The session ID cannot be used for this check,
+    /// because another cluster with the same name can reuse the ID.
     func isCurrent(_ session: UInt64) -> Bool { current?.number == session }
 
-    /// Closes a serial, unless its session is not the current one any more.
+    /// Marks a command's serial number as closed, if the command belongs to the current session.
     ///
-    /// - Parameter session: `ClientSession.number`.
+    /// - Parameter session: The `ClientSession.number` of the command's session.
     mutating func close(_ serial: UInt64, of session: UInt64) {
         if current?.number == session { current?.close(serial) }
     }

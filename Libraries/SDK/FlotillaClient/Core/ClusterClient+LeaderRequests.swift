@@ -3,12 +3,13 @@ import FlotillaWire
 import NIOCore
 
 extension ClusterClient {
-    /// Sends a request to the leader, and again if another server leads by then.
+    /// Sends a request to the leader, and retries with the new leader after a leader change.
     ///
     /// - Parameters:
-    ///   - once: whether the request must not be sent again if it may have been carried out. The call then fails with
+    ///   - once: Whether the request must not be resent if it may have been executed. The call then fails with
     ///     `outcomeUnknown`.
-    ///   - isQuick: whether a leader answers at once. One that does not may hang, so the client looks for the next one.
+    ///   - isQuick: Whether a healthy leader responds to the request immediately. If so, a slow leader may be hung, so
+    ///     the client looks for a new leader and retries.
     func askLeader(
         _ deadline: NIODeadline, once: Bool = false, isQuick: Bool = false,
         _ request: @Sendable (ServerUID) -> ClientRequest
@@ -32,7 +33,7 @@ extension ClusterClient {
                 return try await client.send(request(leader), to: member.address, limit)
             } catch {
                 let isLate = error.code == .timeout
-                // Also for the next call.
+                // Look for a new leader even if this call fails, so that the next call benefits.
                 if isLate { suspectLeader() }
                 if once, isLate || error.code == .outcomeUnknown {
                     throw FlotillaError(.outcomeUnknown, "the request may or may not be carried out: \(error.message)")
@@ -40,7 +41,7 @@ extension ClusterClient {
                 if isLate { try Task.checkCancellation() }
                 guard error.isWorthRetrying || isQuick && isLate, deadline > .now() else { throw error }
                 if isLate {
-                    // It may only be slow.
+                    // Double the time limit of the next attempt, because the leader may only be slow.
                     patience = .nanoseconds(2 * patience.nanoseconds)
                 } else {
                     forget(leader, hint: error.leader)
@@ -56,21 +57,23 @@ extension ClusterClient {
         }
     }
 
-    /// Finds the cluster and its leader, for a change that must not hit another cluster of the same name.
+    /// Locates the cluster and its leader, for a change that must not affect another cluster with the same name.
     ///
-    /// - Throws: `ambiguousName` if there are several, and the client has only guessed by its endpoint.
+    /// - Throws: `ambiguousName` if several clusters have the name, and the client chose this cluster only because it
+    ///   runs on the client's endpoint.
     func locateForChange(_ deadline: NIODeadline) async throws(FlotillaError) -> Located {
         let located = try await waitForLeader(deadline)
         let settings = client.configuration
         guard !located.namesakes.isEmpty, settings.clusterIDs[name] == nil, settings.ownStore != name,
             settings.home == nil
         else { return located }
-        // The next call asks the nodes again: the others may be deleted by then.
+        // Discard the cached leader, so that the next call asks the nodes again. The other clusters may have been
+        // deleted by then.
         if let leader = located.leader { forget(leader, hint: nil) }
         throw FlotillaError(ambiguous: name, located)
     }
 
-    /// Asks the nodes who leads. The leader that is known may hang.
+    /// Asks the nodes for the current leader, because the known leader may be hung.
     private func suspectLeader() {
         client.eventLoop.execute { [core = client.core, name] in
             core.value.suspectLeader(of: core.value.cluster(name))
@@ -93,7 +96,8 @@ extension ClusterClient {
 }
 
 extension FlotillaError {
-    /// The error of a wait in which nothing was changed: `CancellationError` if the task is cancelled.
+    /// `CancellationError` if the current task is cancelled, and this error otherwise. Use it only after a step that
+    /// changed nothing.
     var orCancellation: any Error { Task.isCancelled ? CancellationError() : self }
     init(noMemberOf cluster: ClusterName, on node: NodeName) {
         self.init(.unknownMember, "cluster \(cluster) has no member on node \(node)")

@@ -1,19 +1,19 @@
 import FlotillaWire
 import NIOCore
 
-/// A command as it waits in the client: an item of a `commands` frame without its length, correlation, serial and
-/// checksum. These are filled in when the item is written to a connection, since serials must follow the order of
-/// sending.
+/// Encodes a command as an item of a `commands` frame. The item's length, correlation number, serial number and
+/// checksum are filled in only when the item is written to a connection, because serial numbers must follow the order
+/// of sending.
 @usableFromInline
 enum CommandItem {
     /// The length of the session's fields in a `CommandPrefix`.
     @usableFromInline static let sessionByteCount = 24
 
-    /// Appends a command that `write` encodes.
+    /// Appends an item for the command that `write` encodes.
     ///
     /// - Parameters:
-    ///   - hasSession: whether to leave room for the session's fields.
-    ///   - mode: which server answers, and when.
+    ///   - hasSession: Whether to reserve space for the session's fields.
+    ///   - mode: Which member replies to the command, and when.
     @inlinable
     static func append(
         hasSession: Bool, mode: ReplyMode = .leader, into buffer: inout ByteBuffer,
@@ -29,9 +29,9 @@ enum CommandItem {
         write(&buffer)
     }
 
-    /// Fills in the length, the session's fields and the checksum. The correlation is filled in separately.
+    /// Fills in the item's length, session fields and checksum. The correlation number is filled in separately.
     ///
-    /// - Parameter item: the whole item. If there is a session, it must have room for its fields.
+    /// - Parameter item: The whole item. If `session` is set, the item must have space for the session's fields.
     static func seal(_ item: UnsafeMutableRawBufferPointer, in session: CommandPrefix.Session?) {
         let body = UnsafeMutableRawBufferPointer(rebasing: item[CommandBatch.itemByteCount...])
         if let session { session.store(to: body) }

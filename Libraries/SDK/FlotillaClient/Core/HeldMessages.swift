@@ -1,48 +1,51 @@
 import DequeModule
 import FlotillaMachines
 
-/// The messages that a queue has sent to the client's session, and which of the client's consumers holds each.
+/// Tracks the messages that a queue has delivered to the client's session, and which of the client's consumers holds
+/// each message.
 struct HeldMessages {
     private enum Place: Equatable {
-        /// Not given to a consumer yet.
+        /// The message has not been assigned to a consumer yet.
         case unassigned
         case held(by: UInt64)
-        /// The consumer gives the message back or rejects it, and the queue has not answered yet. If the answer is
-        /// lost, the queue may send the message again, for any consumer.
+        /// The consumer is giving back or rejecting the message, and the queue has not replied yet. If the reply is
+        /// lost, the queue may redeliver the message, and any consumer may receive it.
         case releasing(by: UInt64)
-        /// The consumer has stopped. The message must be given back to the queue.
+        /// The message's consumer has stopped, so the message must be given back to the queue.
         case returning
-        /// Settled, rejected or given back. Remembered to recognise late copies of its deliveries.
+        /// The message was settled, rejected or given back. It is remembered so that late duplicates of its deliveries
+        /// are ignored.
         case released
     }
 
     private struct Message {
-        /// The number of the delivery (`Queue.Delivery.count`).
+        /// The delivery count (`Queue.Delivery.count`) of the message's latest delivery.
         var count: UInt32
         var place: Place
     }
 
-    /// How many released messages are remembered: more than can be in flight.
+    /// The maximum number of released messages that are remembered. The value exceeds the number of messages that can
+    /// be in flight.
     private static let releasedMax = 65_536
 
     private var messages: [UInt64: Message] = [:]
     private var waiting = Deque<Queue.Delivery>()
-    /// The messages to give back to the queue, with the numbers of their deliveries.
+    /// The IDs of the messages to give back to the queue, each with its delivery count.
     private var returning: [UInt64: UInt32] = [:]
     private var released = Deque<UInt64>()
-    /// How many messages consumers have got and not released.
+    /// The number of messages that have been assigned to consumers and not yet released.
     private(set) var inHand = 0
-    /// Whether a message is there that no consumer has got yet.
+    /// Whether a message is waiting to be assigned to a consumer.
     var hasNext: Bool { !waiting.isEmpty }
 
-    /// Adds a delivery. After a disconnect the queue sends deliveries again, so one can come twice, even after the
-    /// message was settled. The second copy is ignored.
+    /// Adds a delivery, unless it is a duplicate. The queue resends deliveries after a disconnect, so a duplicate can
+    /// arrive even after the message was settled.
     mutating func add(_ delivery: Queue.Delivery) {
         if let known = messages[delivery.id] {
             guard known.count < delivery.count else { return }
             if case .held = known.place {
-                // The message was given back and delivered again, twice, and the delivery in between came to this
-                // consumer.
+                // The queue has redelivered a message that a consumer still holds. Update only the delivery count, so
+                // that a second consumer does not receive the message.
                 messages[delivery.id]?.count = delivery.count
                 return
             }
@@ -60,7 +63,7 @@ struct HeldMessages {
         return delivery
     }
 
-    /// Marks the messages of a consumer that has stopped, to be given back to the queue.
+    /// Marks all messages of a stopped consumer as due to be given back to the queue.
     mutating func returnMessages(of consumer: UInt64) {
         for (id, message) in messages
         where message.place == .held(by: consumer) || message.place == .releasing(by: consumer) {
@@ -69,7 +72,7 @@ struct HeldMessages {
         }
     }
 
-    /// The messages to give back to the queue, with the numbers of their deliveries.
+    /// Returns the IDs of up to `limit` messages to give back to the queue, each with its delivery count.
     func toReturn(atMost limit: Int) -> [UInt64: UInt32] {
         guard returning.count > limit else { return returning }
         return Dictionary(
@@ -82,9 +85,9 @@ struct HeldMessages {
         return place == .held(by: consumer) || place == .releasing(by: consumer)
     }
 
-    /// Marks messages that a consumer gives back or rejects.
+    /// Records that a consumer is giving back or rejecting messages.
     ///
-    /// - Returns: the messages without those that another consumer holds.
+    /// - Returns: `ids` without the messages that another consumer holds.
     mutating func beginRelease(of ids: [UInt64], by consumer: UInt64) -> [UInt64] {
         ids.filter { id in
             guard case .held(by: let holder) = messages[id]?.place else { return true }
@@ -93,13 +96,13 @@ struct HeldMessages {
         }
     }
 
-    /// The numbers of the latest deliveries of these messages.
+    /// Returns the latest delivery count of each known message in `ids`.
     func deliveries(of ids: [UInt64]) -> [UInt64: UInt32] {
         Dictionary(ids.compactMap { id in messages[id].map { (id, $0.count) } }) { first, _ in first }
     }
 
-    /// Marks these deliveries as released. If the message has been delivered again in the meantime, the new delivery
-    /// stays.
+    /// Marks messages as settled, rejected or given back. `deliveries` maps each message ID to a delivery count, and a
+    /// message that has been redelivered since is kept.
     mutating func release(_ deliveries: [UInt64: UInt32]) {
         for (id, count) in deliveries {
             guard let message = messages[id], message.count == count, message.place != .released else { continue }
@@ -112,7 +115,7 @@ struct HeldMessages {
         }
     }
 
-    /// Removes a message from the list or the number that belongs to its place.
+    /// Removes a message from `waiting`, `returning` or the `inHand` count, according to its current state `place`.
     private mutating func unlist(_ id: UInt64, at place: Place) {
         switch place {
         case .unassigned: waiting.removeAll { $0.id == id }

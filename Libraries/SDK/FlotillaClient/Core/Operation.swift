@@ -41,17 +41,17 @@ enum OperationKind: Int, Sendable, CaseIterable {
     /// The priority of a command.
     var priority: CommandPriority { self == .lowCommand ? .low : .normal }
 
-    /// Whether only the leader answers it.
+    /// Whether operations of this kind must be sent to the leader.
     var isForLeader: Bool { self != .localQuery }
-    /// Whether it is a query, which can be repeated without harm.
+    /// Whether operations of this kind are queries, which are safe to resend.
     var isQuery: Bool { consistency != nil }
-    /// The offset of the correlation in an item of a frame.
+    /// The byte offset of the correlation number within an encoded operation.
     var correlationOffset: Int { isQuery ? 0 : 8 }
-    /// The length of the fields before the state machine's bytes in an item of a frame.
+    /// The number of header bytes that precede the payload of an encoded operation in a frame.
     var itemByteCount: Int { isQuery ? 12 : CommandBatch.itemByteCount }
 }
 
-/// The answer to an operation, not decoded yet.
+/// The result of a command or query, with the state machine's reply still encoded.
 package struct RawResult: Sendable {
     package var reply: ByteBuffer
     package var index: LogIndex
@@ -60,11 +60,12 @@ package struct RawResult: Sendable {
     package var leader: ServerID?
 }
 
-/// Waits for one command or query. It is a class, so that a slot needs only one pointer for it.
+/// The completion handler of one command or query. The closure is wrapped in a class, so that a `Slot` stores only one
+/// pointer.
 final class Caller: Sendable {
     typealias Complete = @Sendable (Result<RawResult, any Error>) -> Void
 
-    /// Must be called exactly once.
+    /// Delivers the operation's result to the caller. Must be called exactly once.
     let resume: Complete
 
     init(_ resume: @escaping Complete) { self.resume = resume }
@@ -72,23 +73,25 @@ final class Caller: Sendable {
 
 /// The receiver of an operation's result.
 enum Sink: Sendable {
-    /// A task. The operation's correlation is a number by which the task can cancel it.
+    /// A waiting task or callback. The operation's correlation number is the ticket with which the caller can cancel
+    /// the operation.
     case caller(Caller)
     /// The pipeline with this number.
     case pipeline(Int)
 
-    /// Drops the result: no pipeline has this number.
+    /// A sink that discards the result, because no pipeline has the number 0.
     static var nobody: Sink { .pipeline(0) }
 }
 
-/// A cluster, and which of the connections to each node is used.
+/// Identifies a route for operations: the cluster, the index of the connection to each node (`lane`), and optional
+/// constraints.
 struct RouteKey: Hashable, Sendable {
     var cluster: ClusterName
     var lane: Int
-    /// The state machine that the cluster must have; `nil` where the caller answers for that.
+    /// The name of the state machine that the cluster must run, or `nil` to skip the check.
     var machine: String?
-    /// The node whose member answers local queries; `nil` for any.
+    /// The node whose member must run local queries, or `nil` for any member.
     var node: NodeName?
-    /// The identity that the cluster must have; `nil` for whichever has the name.
+    /// The ID that the cluster must have, or `nil` for any cluster with the name.
     var identity: ClusterID?
 }

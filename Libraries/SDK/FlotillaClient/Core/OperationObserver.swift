@@ -1,17 +1,18 @@
 import FlotillaWire
 
-/// Observes the commands and queries that tasks wait for, but not those of pipelines, which are there for speed.
+/// Observes the commands and queries that tasks await, for tracing and metrics. Operations of pipelines are not
+/// observed, to keep pipelines fast.
 package protocol OperationObserver: Sendable {
-    /// Called when an operation begins.
+    /// Called when a command or query begins.
     ///
-    /// - Returns: what to call when it ends.
+    /// - Returns: The object to notify when the operation finishes.
     func begin(isQuery: Bool, on cluster: ClusterName) -> any ObservedOperation
 }
 
 /// An operation that is being observed.
 package protocol ObservedOperation: Sendable {
-    /// Called once, when the operation has ended.
+    /// Called once, when the operation has finished.
     ///
-    /// - Parameter error: why it has failed; `nil` if it has not.
+    /// - Parameter error: The operation's error, or `nil` on success.
     func end(_ error: (any Error)?)
 }

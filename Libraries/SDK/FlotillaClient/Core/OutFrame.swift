@@ -1,17 +1,18 @@
 import FlotillaWire
 import NIOCore
 
-/// A frame of operations that waits to be written, or that has open operations.
+/// An outgoing frame of commands or queries. The frame is kept after it is written, until all its operations have
+/// completed, so that they can be resent.
 final class OutFrame {
     let kind: OperationKind
     private(set) var buffer: ByteBuffer
-    /// The slots of its operations, in order.
+    /// The slot numbers of the frame's operations, in order.
     private(set) var slots: [Int] = []
-    /// How many of its operations have ended and must not be sent.
+    /// The number of the frame's operations that failed or were cancelled while queued, and must not be sent.
     var abandonedCount = 0
-    /// How many of its operations are commands without a serial and checksum.
+    /// The number of the frame's commands that have no serial number and checksum yet.
     var unsealedCount = 0
-    /// Gets the memory back when none of its operations is open any more.
+    /// The queue that recycles the frame's buffer when the frame is released, or `nil` for a frame of retries.
     private let owner: SubmissionQueue?
 
     /// An empty frame for retries.
@@ -31,7 +32,7 @@ final class OutFrame {
 
     deinit { owner?.recycle(buffer) }
 
-    /// Stores the slots that its operations were given.
+    /// Stores the slot numbers that were assigned to the frame's operations.
     func setSlots(_ slots: [Int]) {
         self.slots = slots
         unsealedCount = kind.isQuery ? 0 : slots.count
@@ -41,14 +42,15 @@ final class OutFrame {
         buffer.writerIndex >= SubmittedFrame.byteTarget || slots.count >= SubmittedFrame.itemsMax
     }
 
-    /// Whether an item of this length can be added. Nodes refuse longer frames than the limit.
+    /// Returns whether an operation of `length` bytes fits into the frame. Nodes reject frames that are longer than
+    /// `Limits.frameBytes`.
     func hasCapacity(for length: Int) -> Bool {
         !isFull && (slots.isEmpty || buffer.writerIndex + length <= Limits.frameBytes)
     }
 
-    /// Appends a copy of a slot's item.
+    /// Appends a copy of the encoded operation that `slot` refers to.
     ///
-    /// - Returns: the offset of the copy.
+    /// - Returns: The offset of the copy in this frame.
     func copyItem(of slot: Slot, number: Int) -> Int {
         let offset = buffer.writerIndex
         if let bytes = slot.frame?.buffer.getSlice(at: slot.offset, length: slot.length) {
@@ -59,12 +61,12 @@ final class OutFrame {
         return offset
     }
 
-    /// Gives access to the bytes. Offsets of items start at the first byte.
+    /// Gives mutable access to the frame's bytes. The offsets in the slots are relative to the start of these bytes.
     func withUnsafeMutableBytes(_ body: (UnsafeMutableRawBufferPointer) -> Void) {
         buffer.withUnsafeMutableReadableBytes(body)
     }
 
-    /// Fills in the header and the head of the batch.
+    /// Writes the frame header and the batch header, which addresses the frame to the member `target`.
     func seal(target: ServerUID) {
         let end = buffer.writerIndex
         buffer.moveWriterIndex(to: 0)

@@ -3,8 +3,8 @@ import FlotillaMachine
 import FlotillaWire
 import Synchronization
 
-/// Limits the open commands of an `AsyncPipeline`: it suspends submitters while there is no room, and keeps
-/// notifications until they are taken.
+/// Provides backpressure for an `AsyncPipeline`. Suspends submitters while too many commands are outstanding, and
+/// buffers results until the consumer reads them.
 final class PipelineGate<Machine: StateMachine>: Sendable {
     typealias Batch = NotificationBatch<Machine>
 
@@ -25,13 +25,16 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
         var batches = Deque<Batch>()
         var consumer: CheckedContinuation<Batch?, Never>?
         var isFinished = false
-        /// Whether a graceful shutdown has ended the sequence. A later command would never be notified.
+        /// Whether a graceful shutdown has closed the pipeline. Later commands are rejected, because their results
+        /// would never be read.
         var isClosed = false
     }
 
     private let state: Mutex<State>
     private let shutdownLimit: Duration
 
+    /// Creates a gate that limits the number and the total size of outstanding commands.
+    ///
     /// - Parameter shutdownLimit: How long a submitter or the consumer waits during a graceful shutdown.
     init(countLimit: Int, byteLimit: Int, shutdownLimit: Duration) {
         state = Mutex(State(countLimit: countLimit, byteLimit: byteLimit))
@@ -70,7 +73,7 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
         if !entered { throw CancellationError() }
     }
 
-    /// Releases the room of commands.
+    /// Releases the capacity that the given commands reserved, and resumes the waiting submitters that now fit.
     func release(_ correlations: [UInt64]) {
         let (admitted, consumer) = state.withLock { state in
             for correlation in correlations {
@@ -88,7 +91,7 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
         consumer?.resume(returning: nil)
     }
 
-    /// Hands a batch to the waiting consumer, or keeps it.
+    /// Passes a batch of results to the waiting consumer, or buffers the batch if no consumer is waiting.
     func deliver(_ batch: Batch) {
         let consumer = state.withLock { state -> CheckedContinuation<Batch?, Never>? in
             guard let consumer = state.consumer else {
@@ -103,7 +106,7 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
         consumer.resume(returning: batch)
     }
 
-    /// Ends the sequence as soon as nothing is open.
+    /// Finishes the sequence of results as soon as no command is outstanding.
     func finish() {
         let consumer = state.withLock { state in
             state.isFinished = true
@@ -112,7 +115,7 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
         consumer?.resume(returning: nil)
     }
 
-    /// Rejects waiting and future submitters, and ends the sequence after the notifications of the open commands.
+    /// Rejects waiting and future submitters, and finishes the sequence after the results of the outstanding commands.
     private func close() {
         let rejected = state.withLock { state in
             state.isClosed = true
@@ -159,7 +162,7 @@ final class PipelineGate<Machine: StateMachine>: Sendable {
         }
         guard let continuation else { return }
         continuation.resume(returning: false)
-        // There may be room for those behind it.
+        // Admit the submitters that were queued behind the cancelled submitter, if they now fit.
         release([])
     }
 }
@@ -189,7 +192,8 @@ extension PipelineGate.State {
 
     fileprivate var isOver: Bool { isFinished && openBytes.isEmpty && submitters.isEmpty && batches.isEmpty }
 
-    /// The waiting consumer, if no more batches will come.
+    /// Removes and returns the waiting consumer's continuation if no more batches will arrive, and returns `nil`
+    /// otherwise.
     fileprivate mutating func endedConsumer() -> CheckedContinuation<NotificationBatch<Machine>?, Never>? {
         guard isOver else { return nil }
         defer { consumer = nil }

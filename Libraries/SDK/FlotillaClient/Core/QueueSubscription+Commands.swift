@@ -5,17 +5,17 @@ import Synchronization
 
 /// Commands that keep the queue informed about the client's consumers.
 extension QueueSubscription {
-    /// A command that the queue has to be sent.
+    /// A command that must be sent to the queue to update the subscription.
     private struct PendingCommand {
         var command: Queue.Command
         var epoch: Int
-        /// For `giveBack`: the messages, and the numbers of their deliveries.
+        /// For a `giveBack` command, the IDs of the returned messages, each with its delivery count.
         var returned: [UInt64: UInt32] = [:]
     }
 
     private static let pauses = [Duration.milliseconds(100), .milliseconds(500), .seconds(2)]
 
-    /// Starts to send the queue all that it does not know yet, unless that is going on.
+    /// Starts a task that sends all pending subscription commands to the queue, unless that task is already running.
     func startSending() {
         let isNeeded = state.withLock { state in
             guard !state.isSending else { return false }
@@ -33,25 +33,25 @@ extension QueueSubscription {
                     throw FlotillaError(.sessionExpired, "the queue does not know the consumer's session")
                 }
                 recordReply(to: pending)
-                // Consumers may work on more messages now.
+                // Deliver waiting messages, because the queue may just have confirmed a higher `working` limit.
                 deliver()
                 failures = 0
             } catch {
-                // Those who wait are told about the failure. The command is sent again as soon as the queue can be
-                // reached.
+                // Report the failure to the callers of `waitUntilSent`. If the error is temporary, the command is still
+                // retried.
                 let isLast = (error as? FlotillaError)?.isWorthWaiting != true
                 let sendWaiters = removeSendWaiters(afterFailureOf: pending, isLast: isLast)
                 for waiter in sendWaiters { waiter.resume(throwing: error) }
                 if isLast { return endIfUnused() }
-                // A back-off: only time has to pass. If the task is cancelled, the pause just ends early.
+                // Back off before the retry. The error can be ignored, because cancellation only shortens the pause.
                 try? await Task.sleep(for: Self.pauses[min(failures, Self.pauses.count - 1)])
                 failures += 1
             }
         }
     }
 
-    /// Sends a command, and returns the queue's reply. Throws `malformed` if the reply can't be decoded: the cluster is no
-    /// queue.
+    /// Sends a command, and returns the queue's reply. Throws `malformed` if the reply cannot be decoded, which means
+    /// that the cluster is not a queue.
     private func send(_ pending: PendingCommand) async throws -> Queue.Reply {
         var item = ByteBuffer()
         CommandItem.append(hasSession: queue.client.configuration.exactlyOnce, into: &item) {
@@ -60,13 +60,15 @@ extension QueueSubscription {
         let raw = try await queue.submit(item, .command, nil)
         if case .leave = pending.command {
             state.withLock { if $0.epoch == pending.epoch { $0.leftAt = raw.index } }
-            // The session's next subscription must know it too.
+            // Also store the index in the session, so that the session's next subscription ignores deliveries from
+            // before this `leave`.
             _ = await queue.withSession { $0.leftQueueAt = raw.index }
         }
         return try decode(raw.reply, as: Queue.Reply.self, what: "the cluster is not a queue: its reply")
     }
 
-    /// The next command to send. If there is none, sending ends, and so does the wait of those who waited for it.
+    /// Returns the next command to send. If no command is pending, marks sending as finished, resumes the callers of
+    /// `waitUntilSent`, and returns `nil`.
     private func nextCommand() -> PendingCommand? {
         let (pending, sendWaiters) = state.withLock {
             state -> (PendingCommand?, [CheckedContinuation<Void, any Error>]) in
@@ -89,7 +91,8 @@ extension QueueSubscription {
             let working = state.hasOnlyLooked ? 0 : UInt32(clamping: state.messages.inHand)
             return PendingCommand(command: .leave(working: working), epoch: state.epoch)
         }
-        // Before `consume`: after it, the queue would send the new messages twice.
+        // Send `resume` before `consume`. In the opposite order, the queue would send the newly assigned messages
+        // twice.
         if state.needsResume, state.subscribed == nil, !isUncertain { return resume(&state) }
         let wanted = Subscription(prefetch: state.prefetch, working: state.working)
         if state.subscribed != wanted || isUncertain {
@@ -105,21 +108,23 @@ extension QueueSubscription {
     }
 
     private static func resume(_ state: inout State) -> PendingCommand {
-        // An interruption from here on needs another `resume`.
+        // Clear the flag before sending, so that an interruption while the command is in flight triggers another
+        // `resume`.
         state.needsResume = false
         return PendingCommand(command: .resume, epoch: state.epoch)
     }
 
     private func recordReply(to pending: PendingCommand) {
         state.withLock { state in
-            // The command was for an earlier session.
+            // Ignore the reply if the command belonged to an earlier session.
             guard pending.epoch == state.epoch else { return }
             switch pending.command {
             case .consume(let prefetch, let working):
                 state.subscribed = Subscription(prefetch: prefetch, working: working)
                 state.isUncertain = false
                 guard state.isLeaving else { break }
-                // Only the queue knows whether the `leave` before it was applied, and so which messages the client holds.
+                // An earlier `leave` has an unknown outcome, so only the queue knows which messages the client holds.
+                // Discard the local state, and ask the queue to resend the messages.
                 state.isLeaving = false
                 state.messages = HeldMessages()
                 state.needsResume = true
@@ -133,8 +138,10 @@ extension QueueSubscription {
         }
     }
 
-    /// - Parameter isLast: whether the command will not be retried. If so, sending stops under the same lock, so a
-    ///   task that begins to wait later must restart sending.
+    /// Removes and returns the callers of `waitUntilSent` after a command has failed.
+    ///
+    /// - Parameter isLast: Whether the command will not be retried. If so, sending stops under the same lock, so a task
+    ///   that begins to wait later must restart sending.
     private func removeSendWaiters(
         afterFailureOf pending: PendingCommand, isLast: Bool
     ) -> [CheckedContinuation<Void, any Error>] {
@@ -158,9 +165,10 @@ extension QueueSubscription {
         receiveTask.cancel()
     }
 
-    /// Waits until the queue knows all about the consumers.
+    /// Waits until the queue has confirmed all pending changes to the subscription.
     ///
-    /// - Throws: why a command failed. It is sent again as soon as possible.
+    /// - Throws: The error of a failed command. After a temporary error, the command is still retried in the
+    ///   background.
     func waitUntilSent() async throws {
         let number = queue.client.submissions.nextNumber()
         try await withTaskCancellationHandler {

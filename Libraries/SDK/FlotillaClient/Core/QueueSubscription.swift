@@ -6,9 +6,9 @@ import Synchronization
 
 /// The subscription that all consumers of a client share for one queue.
 ///
-/// The queue sees them as one consumer, since they use the client's only session with it. One task receives the
-/// messages and hands each to one of the consumers. Another task sends the queue commands about the consumers, and
-/// repeats each until it is answered.
+/// The queue sees these consumers as a single consumer, because they share the client's session. One task receives the
+/// messages and passes each message to one consumer. Another task sends the commands that update the subscription, and
+/// retries them after temporary failures.
 final class QueueSubscription: Sendable {
     struct State {
         /// How many unsettled messages the consumers may hold together.
@@ -17,33 +17,37 @@ final class QueueSubscription: Sendable {
         var lastNumber: UInt64 = 0
         var messages = HeldMessages()
         var waiting = Deque<Waiter>()
-        /// How many messages the consumers may work on at a time, as the queue is told. If the client dies, the queue counts
-        /// only the deliveries of so many.
+        /// The number of messages that the consumers may process concurrently, as reported to the queue. If the client
+        /// crashes, the queue increases the delivery count of only this many messages.
         var working: UInt32 = 1
-        /// Whether the last consumer has not worked on its messages.
+        /// Whether the last consumer only inspected its messages, so that the queue must not count their deliveries.
         var hasOnlyLooked = false
-        /// Rises with each new session. Replies to commands of earlier sessions are ignored.
+        /// Incremented for each new session, so that replies to commands of earlier sessions can be ignored.
         var epoch = 0
-        /// What the queue has confirmed; `nil` if the client is not subscribed.
+        /// The subscription settings that the queue has confirmed, or `nil` if the client is not subscribed.
         var subscribed: Subscription?
-        /// Whether a `consume` or `leave` was sent and not answered, so the queue may know something else than
-        /// `subscribed`.
+        /// Whether a `consume` or `leave` command was sent without a reply so far, so that the queue's state may differ
+        /// from `subscribed`.
         var isUncertain = false
-        /// Whether a `leave` was sent and not answered. The messages that the client has may be others' by now.
+        /// Whether a `leave` command was sent without a reply so far. The queue may already have reassigned this
+        /// client's messages.
         var isLeaving = false
-        /// The index at which the session has last left the queue. Deliveries from before that are out of date.
+        /// The log index of the session's last `leave` command. Deliveries from before that index are outdated and are
+        /// ignored.
         var leftAt = LogIndex.zero
         var needsResume = false
         var isSending = false
-        /// Resumed once the queue knows all about the consumers, or a command has failed.
+        /// The callers of `waitUntilSent`, which resume when all pending commands are confirmed or a command has
+        /// failed.
         var sendWaiters: [(number: UInt64, continuation: CheckedContinuation<Void, any Error>)] = []
-        /// Set when there are no more messages, since the cluster is gone or there are no consumers.
+        /// The final result of the subscription, or `nil` while it is active. Set when the message stream finishes or
+        /// the last consumer has stopped.
         var end: Result<Void, FlotillaError>?
         /// The task that receives the messages.
         var receiveTask: Task<Void, Never>?
     }
 
-    /// What the queue is told about the client's consumers.
+    /// The subscription settings that the client sends to the queue in a `consume` command.
     struct Subscription: Equatable {
         var prefetch: UInt32
         var working: UInt32
@@ -76,7 +80,8 @@ final class QueueSubscription: Sendable {
                 handle(message)
                 end = .success(())
             } catch {
-                // After a message that can't be decoded, others may follow. After the end of the cluster, none do.
+                // Keep reading, because the sequence continues after a message that cannot be decoded. If the sequence
+                // finishes next, this error is the reason.
                 end = .failure(error)
             }
         }
@@ -133,7 +138,7 @@ final class QueueSubscription: Sendable {
 
     // MARK: Consumers
 
-    /// Starts to receive messages. There must be a consumer.
+    /// Starts the task that receives the session's messages. At least one consumer must have been added.
     func start(_ messages: SessionMessages<Queue>) {
         let receiveTask = Task { await receiveAll(messages) }
         state.withLock { $0.receiveTask = receiveTask }
@@ -141,12 +146,13 @@ final class QueueSubscription: Sendable {
 
     /// Adds a consumer.
     ///
-    /// - Returns: its number; `nil` if the subscription has ended.
+    /// - Returns: The consumer's number, or `nil` if the subscription has finished.
     func addConsumer(prefetch: UInt32) -> UInt64? {
         state.withLock { state in
             guard state.end == nil else { return nil }
             state.prefetch = prefetch
-            // An earlier subscription may have left messages with the session. `resume` has the queue send them again.
+            // For the first consumer, send `resume`, so that the queue resends any messages that an earlier
+            // subscription of this session still holds.
             if state.lastNumber == 0 { state.needsResume = true }
             state.lastNumber += 1
             state.consumers.insert(state.lastNumber)
@@ -212,7 +218,8 @@ final class QueueSubscription: Sendable {
 }
 
 extension QueueSubscription.State {
-    /// The next waiting consumer, with its message.
+    /// Removes and returns the first waiting consumer with the message assigned to it, or returns `nil` if no message
+    /// can be delivered now.
     fileprivate mutating func nextPair() -> (QueueSubscription.Waiter, Queue.Delivery)? {
         guard !isLeaving, let waiter = waiting.first, messages.hasNext, mayWorkOnMore(),
             let delivery = messages.assignNext(for: waiter.consumer)
@@ -221,21 +228,22 @@ extension QueueSubscription.State {
         return (waiter, delivery)
     }
 
-    /// Whether the queue knows that the consumers may work on one more message. It must know that before they get the
-    /// message: if that kills the process at once, its delivery has to count.
+    /// Returns whether the `working` limit that the queue has confirmed allows one more message, and requests a higher
+    /// limit if not. The queue must know the limit first, so that it counts the delivery even if the message crashes
+    /// the process immediately.
     private mutating func mayWorkOnMore() -> Bool {
         let known = subscribed?.working ?? 1
         let next = UInt32(clamping: messages.inHand + 1)
         guard next > known else { return true }
-        // Up to twice as many each time, so that many consumers don't wait for as many answers.
+        // Double the limit, up to `prefetch`, so that many consumers do not each need a round trip to the queue.
         working = max(working, next, min(known * 2, prefetch))
         return false
     }
 
-    /// Whether the consumers want to work on more messages than the queue knows.
+    /// Whether the consumers need a higher `working` limit than the queue has confirmed.
     fileprivate var wantsMoreInHand: Bool { subscribed.map { $0.working < working } ?? false }
 
-    /// Starts again for a new session, which holds no messages and is not subscribed yet.
+    /// Resets the state for a new session, which holds no messages and is not subscribed yet.
     fileprivate mutating func startNewSession() {
         epoch += 1
         messages = HeldMessages()

@@ -1,11 +1,11 @@
 import FlotillaWire
 import NIOCore
 
-/// The results of a pipeline's operations in one turn. The replies stay in the frames that brought them until the
-/// pipeline decodes them.
+/// A batch of undecoded results for a pipeline. The replies remain in the received frames until the pipeline decodes
+/// them.
 @usableFromInline
 struct RawNotifications: Sendable {
-    /// The result of one operation: a reply in one of the bodies, or one of the failures.
+    /// The result of one operation, which refers to either a reply in `bodies` or an error in `failures`.
     @usableFromInline
     struct Item: Sendable {
         @usableFromInline var correlation: UInt64
@@ -20,7 +20,7 @@ struct RawNotifications: Sendable {
     }
 
     @usableFromInline var items: [Item] = []
-    /// The bodies of the frames that brought the replies.
+    /// The bodies of the received frames that contain the replies.
     @usableFromInline var bodies: [ByteBuffer] = []
     @usableFromInline var failures: [FlotillaError] = []
     /// How many of the items belong to queries.
@@ -28,10 +28,10 @@ struct RawNotifications: Sendable {
 
     init() {}
 
-    /// Adds a reply that is a slice of the last body.
+    /// Adds a successful result, whose reply is the range `reply` of the last element of `bodies`.
     mutating func add(_ correlation: UInt64, isAnswer: Bool, at index: LogIndex, _ reply: Range<Int>) {
         if isAnswer { answerCount += 1 }
-        // Offsets in a frame fit into 32 bits.
+        // The conversions lose no bits, because offsets in a frame fit into 32 bits.
         items.append(
             Item(
                 correlation: correlation, index: index, start: UInt32(truncatingIfNeeded: reply.lowerBound),

@@ -1,7 +1,8 @@
 import FlotillaWire
 import Synchronization
 
-/// Work that needs a session to stay open, such as that under a lock. The client's shutdown stops it and waits for it.
+/// Tracks running work that needs a session to stay open, such as a closure under a lock. The client's shutdown stops
+/// that work and waits for it before closing the sessions.
 final class SessionHolds: Sendable {
     private struct Hold {
         var cluster: ClusterName
@@ -15,12 +16,13 @@ final class SessionHolds: Sendable {
         var waiters: [CheckedContinuation<Void, Never>] = []
     }
 
-    /// The holds that the current task runs under.
+    /// The `run` calls that enclose the current task. `close` uses this list to avoid waiting for its own caller.
     @TaskLocal private static var enclosing: [(owner: ObjectIdentifier, number: UInt64)] = []
 
     private let state = Mutex(State())
 
-    /// Runs work that holds a session; `nil` if the client is being shut down.
+    /// Runs work that needs the session with `cluster`. Returns `nil` without running the work if the client is
+    /// shutting down.
     func run<Value>(
         in cluster: ClusterName, stop: @escaping @Sendable () -> Void, _ work: () async -> Value
     ) async -> Value? {
@@ -44,9 +46,10 @@ final class SessionHolds: Sendable {
         return value
     }
 
-    /// Stops all work, refuses more, and waits for its end. Such work itself does not wait: it would wait for itself.
+    /// Stops all running work, rejects new work, and waits for the running work to finish. Does not wait if called from
+    /// within such work, because that would deadlock.
     ///
-    /// - Returns: the clusters whose sessions are still held.
+    /// - Returns: The clusters whose sessions are still in use by running work.
     func close() async -> Set<ClusterName> {
         let holds = state.withLock { state in
             state.isClosed = true

@@ -1,31 +1,33 @@
 import DequeModule
 import Synchronization
 
-/// The messages to a session that one reader has not taken yet.
+/// A bounded buffer of the session messages that one reader has not read yet.
 ///
-/// If the reader is slow, messages of the state machine are dropped. What the client itself reports is never dropped: a
-/// reader that did not learn of a new session would wait for messages to the old one.
+/// If the reader is slow, messages from the state machine are dropped. The client's own notifications are never
+/// dropped, because a reader that missed a session change would keep waiting for messages to the old session.
 final class SessionInbox: Sendable {
-    /// What has become of a message.
+    /// The result of adding a message to the inbox.
     enum Receipt {
         case kept
         case dropped
-        /// Nobody can take messages any more.
+        /// The reader's stream has terminated, so the message will never be read.
         case noReader
     }
 
-    /// How many messages may wait before further ones of the state machine are dropped.
+    /// The number of buffered messages above which further messages from the state machine are dropped.
     private static let messagesMax = 8_192
-    /// How many reports of the client can follow these: a gap or a new session, another gap, and the end.
+    /// The maximum number of the client's own notifications that can follow a full buffer: `interrupted` or
+    /// `sessionChanged`, another `interrupted`, and `ended`.
     private static let reportsMax = 3
 
     private let waiting = Mutex(Deque<RawSessionMessage>())
-    /// Has at least as many elements as messages are waiting.
+    /// Wakes the reader. The stream buffers at least one element for each message in `waiting`.
     private let arrivals: AsyncStream<Void>.Continuation
 
     private init(_ arrivals: AsyncStream<Void>.Continuation) { self.arrivals = arrivals }
 
-    /// Makes an inbox, and the stream that tells its reader when to call `popFirst`. Without the stream there is no reader.
+    /// Creates an inbox, and the stream that tells the reader when to call `popFirst`. Once the stream is released,
+    /// `add` returns `noReader`.
     static func make() -> (inbox: SessionInbox, arrivals: AsyncStream<Void>) {
         let (stream, arrivals) = AsyncStream.makeStream(
             of: Void.self, bufferingPolicy: .bufferingOldest(messagesMax + reportsMax))
@@ -46,9 +48,10 @@ final class SessionInbox: Sendable {
 }
 
 extension Deque<RawSessionMessage> {
-    /// Adds a message, or a gap in place of one that is dropped.
+    /// Appends a message. If the buffer is at `limit`, replaces a state machine's message with an `interrupted`
+    /// notification.
     ///
-    /// - Returns: whether the message was kept.
+    /// - Returns: Whether the message was kept.
     fileprivate mutating func add(_ message: RawSessionMessage, limit: Int) -> Bool {
         switch message {
         case .event:
@@ -58,7 +61,8 @@ extension Deque<RawSessionMessage> {
         case .interrupted:
             if case .interrupted? = last { return true }
         case .sessionChanged:
-            // Gaps and sessions right before the newest session mean nothing any more.
+            // Remove the trailing `interrupted` and `sessionChanged` notifications, because the new session supersedes
+            // them.
             while let last, !last.isEvent { removeLast() }
         case .ended: break
         }

@@ -3,25 +3,28 @@ import NIOCore
 
 /// How long a client can be sure that its session with a cluster is open.
 package struct SessionLife: Equatable, Sendable {
-    /// `ClientSession.number`.
+    /// The session's `ClientSession.number`, which is unique within the client.
     package var session: UInt64 = 0
-    /// How often no keep-alive was answered for so long that the session may have expired in the meantime.
+    /// The number of times that keep-alives went unacknowledged for so long that the session may have expired.
     package var lapses = 0
-    /// Until then the client relies on the session. It can't expire for a fifth of the lease after that.
+    /// The time until which the client relies on the session. The session cannot expire until a fifth of the lease
+    /// after this time.
     package var end = NIODeadline.distantPast
 
-    /// Whether `later` is about the same session, which has certainly been open all the time.
+    /// Returns whether `later` describes the same session, and the session has certainly been open without interruption
+    /// in between.
     package func goesOn(in later: SessionLife) -> Bool { session == later.session && lapses == later.lapses }
 }
 
 extension SessionState {
-    /// Notes that the leader has opened the session or answered a keep-alive.
+    /// Extends the time for which the session is known to be open, after the leader has opened the session or
+    /// acknowledged a keep-alive.
     ///
-    /// - Parameter time: when the client sent the request.
+    /// - Parameter time: The time at which the client sent the request.
     mutating func isKept(since time: NIODeadline) {
         if life.end != .distantPast, life.end < .now() { life.lapses += 1 }
-        // The rest of the lease is for work to stop. It also covers clocks that run at different speeds, and some of the time
-        // for which a deposed leader before release 0.3 answers keep-alives.
+        // Reserve the last fifth of the lease, so that work has time to stop. The margin also covers clock drift, and
+        // part of the time during which a deposed leader before release 0.3 still acknowledges keep-alives.
         life.end = time + lease - .nanoseconds(lease.nanoseconds / 5)
     }
 }
@@ -38,7 +41,7 @@ extension ClusterClient {
         }
     }
 
-    /// Has the sessions that the client opens with this cluster from now on get a lease. `nil` changes nothing.
+    /// Sets the lease of the sessions that the client opens with this cluster from now on. Does nothing for `nil`.
     ///
     /// - Throws: `FlotillaError` with `invalidArgument` for a lease outside 1 second to 1 hour.
     package func choose(lease: Duration?) throws(FlotillaError) {

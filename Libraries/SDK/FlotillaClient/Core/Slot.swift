@@ -1,19 +1,19 @@
 import FlotillaWire
 import NIOCore
 
-/// An open operation.
+/// The client's record of one command or query that has been submitted and has not completed yet.
 struct Slot {
     enum State {
         case free
-        /// Waits in a queue. It was never written, or will be sent again.
+        /// The operation is waiting to be sent, either for the first time or as a retry.
         case queued
-        /// Was written to the connection with this number.
+        /// The operation was written to the connection with this number.
         case sent(connection: Int)
     }
 
     var state = State.free
-    /// Rises whenever the slot is used again or the operation is sent again. It is part of the correlation, so late
-    /// answers don't match.
+    /// Incremented whenever the slot is reused or the operation is resent. The value is part of the correlation number
+    /// on the wire, so that late responses do not match.
     var generation: UInt32 = 0
     var kind = OperationKind.command
     var route = 0
@@ -24,22 +24,21 @@ struct Slot {
     /// The number that the caller has given the operation.
     var correlation: UInt64 = 0
     var deadline = NIODeadline.distantFuture
-    /// The client's number of the session, and the serial in it. Both are 0 without a session, and until the command is
-    /// first sent.
+    /// The `ClientSession.number` of the command's session. Like `serial`, the value is 0 without a session, and until
+    /// the command is first sent.
     var session: UInt64 = 0
     var serial: UInt64 = 0
-    /// Whether serial and checksum are filled in.
+    /// Whether the command's serial number and checksum have been written into its frame.
     var isSealed = false
-    /// Whether an earlier copy of the command may be applied, although its answer will not arrive any more.
+    /// Whether an earlier attempt to send the command may have been applied, although its response will never arrive.
     var isUncertain = false
     private var lastRefusal: Refusal?
-    /// The frame that contains the encoded operation, and its place there.
+    /// The frame that contains the encoded operation. `offset` and `length` give the operation's position in the frame.
     var frame: OutFrame?
     var offset = 0
     var length = 0
 
-    /// Why an operation was rejected. A class, since few operations are, and an error in each slot would make all slots
-    /// longer.
+    /// Boxes a rejection error. Few operations are rejected, and storing the error inline would enlarge every slot.
     private final class Refusal {
         let error: FlotillaError
         init(_ error: FlotillaError) { self.error = error }
@@ -58,7 +57,7 @@ struct Slot {
     /// Whether the operation can be sent again without harm.
     var isSafeToResend: Bool { kind.isQuery || serial > 0 }
 
-    /// Whether the operation is a command that may be applied without an answer.
+    /// Whether the operation is a command that the cluster may have applied, although no response has arrived.
     var mayBeApplied: Bool { !kind.isQuery && (isSent || isUncertain) }
 
     /// Fills the slot with an operation that waits to be sent.
@@ -77,9 +76,9 @@ struct Slot {
         isUncertain = false
     }
 
-    /// Fills in a command's place in the session and its checksum.
+    /// Writes a command's session ID, serial number and checksum into its encoded bytes.
     ///
-    /// - Parameter session: `ClientSession.number`.
+    /// - Parameter session: The `ClientSession.number` of the command's session.
     mutating func seal(_ item: UnsafeMutableRawBufferPointer, in place: CommandPrefix.Session?, of session: UInt64) {
         CommandItem.seal(item, in: place)
         isSealed = true
@@ -87,7 +86,8 @@ struct Slot {
         serial = place?.serial ?? 0
     }
 
-    /// Frees the slot. Later answers to the operation don't match any more.
+    /// Frees the slot, and returns the fields needed to deliver the result. Later responses to the operation no longer
+    /// match the slot.
     mutating func end() -> Answered {
         let answered = Answered(
             caller: caller, pipeline: pipeline, correlation: correlation, kind: kind, route: route, length: length,
@@ -101,7 +101,7 @@ struct Slot {
     }
 }
 
-/// What is still needed of an operation that was answered.
+/// The fields of a freed `Slot` that are needed to deliver the operation's result.
 struct Answered {
     var caller: Caller?
     var pipeline: Int

@@ -1,8 +1,8 @@
 import FlotillaWire
 import NIOCore
 
-/// The open operations. The position in the table is part of the correlation, so an answer is matched without a
-/// dictionary.
+/// The table of all commands and queries in flight. An operation's index in the table is part of its correlation
+/// number, so a response is matched without a dictionary lookup.
 struct SlotTable {
     private(set) var slots: [Slot] = []
     private var byRoute = SlotsByRoute()
@@ -42,10 +42,10 @@ struct SlotTable {
         return numbers
     }
 
-    /// Marks the operations of a frame as sent, and fills in their correlations, and the serials and checksums of
-    /// commands that have none yet.
+    /// Marks a frame's operations as sent, and writes their correlation numbers. Also writes the serial number and
+    /// checksum of each command that has none yet.
     ///
-    /// - Parameter session: gives out the serials. It must have room.
+    /// - Parameter session: Allocates the serial numbers. Its window must have enough free serial numbers.
     mutating func send(_ frame: OutFrame, in session: inout ClientSession?, over connection: Int) {
         let numbers = frame.slots
         let isQuery = frame.kind.isQuery
@@ -69,14 +69,15 @@ struct SlotTable {
         frame.unsealedCount = 0
     }
 
-    /// Has a command get a new serial, in another session, before it is sent again.
+    /// Clears a command's session and serial number, so that the command gets a new serial number in the next session
+    /// when it is resent.
     mutating func unseal(_ number: Int) {
         slots[number].isSealed = false
         slots[number].session = 0
         slots[number].serial = 0
     }
 
-    /// Frees a slot and returns its content. Later answers to the operation don't match any more.
+    /// Frees a slot and returns its previous content. Later responses to the operation no longer match the slot.
     mutating func remove(_ number: Int) -> Slot {
         var slot = Slot()
         slot.generation = slots[number].generation &+ 1
@@ -86,9 +87,9 @@ struct SlotTable {
         return slot
     }
 
-    /// Frees the slot of an operation that was answered, without copying the whole slot.
+    /// Frees the slot of the operation to which a response belongs, without copying the whole slot.
     ///
-    /// - Returns: `nil` if the answer matches no operation; nothing is changed then.
+    /// - Returns: The fields needed to deliver the result, or `nil` if the response matches no operation.
     mutating func answer(_ correlation: UInt64, over connection: Int) -> Answered? {
         guard let number = find(correlation, connection: connection) else { return nil }
         openCount -= 1
@@ -101,7 +102,8 @@ struct SlotTable {
         _modify { yield &slots[number] }
     }
 
-    /// The slot that an answer from a connection belongs to; `nil` if there is none.
+    /// Returns the number of the slot that a response's correlation number and connection identify, or `nil` if no
+    /// operation matches.
     func find(_ correlation: UInt64, connection: Int) -> Int? {
         let number = Int(correlation & 0xffff_ffff)
         guard number < slots.count, slots[number].generation == UInt32(correlation >> 32),
@@ -110,12 +112,13 @@ struct SlotTable {
         return number
     }
 
-    /// The numbers of the open slots of some routes for which a condition holds, in ascending order.
+    /// Returns the numbers of the occupied slots that belong to the `wanted` routes and satisfy `condition`, in
+    /// ascending order.
     func open(ofRoutes wanted: [Int], where condition: (Slot) -> Bool) -> [Int] {
         wanted.flatMap(byRoute.slots).filter { isOpen($0, and: condition) }.sorted()
     }
 
-    /// The numbers of the open slots for which a condition holds.
+    /// Returns the numbers of all occupied slots that satisfy `condition`.
     func open(where condition: (Slot) -> Bool) -> [Int] {
         slots.indices.filter { isOpen($0, and: condition) }
     }

@@ -1,5 +1,5 @@
-/// The slots of each route, as linked lists. With thousands of clusters, a client looks for the operations of each
-/// after a node is lost, so a search must not read the slots of the others.
+/// An index of the operation slots by route, stored as one doubly linked list per route. After a node fails, the client
+/// looks up the operations of each of possibly thousands of clusters, so a lookup must not scan the whole table.
 ///
 /// A free slot stays in the list of its last route.
 struct SlotsByRoute {
@@ -9,7 +9,7 @@ struct SlotsByRoute {
         var next: Int32 = -1
     }
 
-    /// By slot. Here and in `firsts`, -1 means none.
+    /// The list links, indexed by slot number. Here and in `firsts`, -1 means none.
     private var links: [Link] = []
     /// The first slot of each route.
     private var firsts: [Int32] = []

@@ -4,10 +4,11 @@ import FlotillaWire
 import NIOCore
 import Synchronization
 
-/// Passes operations from the callers' threads to the event loop, and limits how many are open.
+/// Passes operations from the callers' threads to the event loop, and limits the number and size of operations in
+/// flight.
 ///
-/// Callers encode their operations on their own threads, directly into the frame that will be sent. The event loop is
-/// woken only once for all that waits.
+/// Callers encode their operations on their own threads, directly into the frame that will be sent. One wake-up of the
+/// event loop covers all operations that are submitted before the loop drains the queue.
 final class SubmissionQueue: Sendable {
     /// The result of a submission.
     enum Admission: Sendable {
@@ -17,7 +18,7 @@ final class SubmissionQueue: Sendable {
         case shutDown
     }
 
-    /// An encoded operation that waits for room.
+    /// An encoded operation that is waiting because the client is at its limit of operations in flight.
     struct Waiter: Sendable {
         var route: Int
         var kind: OperationKind
@@ -30,14 +31,14 @@ final class SubmissionQueue: Sendable {
     /// A pipeline that the event loop does not know yet.
     typealias NewPipeline = (number: Int, deliver: PipelineRecord.Deliver)
 
-    /// What the event loop takes at once.
+    /// The frames and new pipelines that one call of `drain` passes to the event loop.
     struct Drained: Sendable {
         var frames: [SubmittedFrame]
         var pipelines: [NewPipeline]
         var isIdle: Bool
     }
 
-    /// Limits the number and the total size of the open operations.
+    /// Limits the number and the total size of the operations in flight.
     struct Budget: Sendable {
         let countLimit: Int
         let byteLimit: Int
@@ -48,7 +49,8 @@ final class SubmissionQueue: Sendable {
             openCount < countLimit && (openCount == 0 || openBytes + bytes <= byteLimit)
         }
 
-        /// Why an operation whose item has this length can't be accepted now.
+        /// Returns the reason why an encoded operation of `length` bytes cannot be accepted now, or `nil` if it can be
+        /// accepted.
         func refusal(_ length: Int, _ kind: OperationKind) -> Admission? {
             if length - kind.itemByteCount > Limits.commandBytesMax { return .tooLarge }
             return has(length) ? nil : .full
@@ -66,22 +68,24 @@ final class SubmissionQueue: Sendable {
         var wakePending = false
         var closed: [SubmittedFrame] = []
         var building: [SubmittedFrame] = []
-        /// By `place(route:kind:)`: the position in `building` of that frame, if it is there.
+        /// The index in `building` of the frame for each route and operation kind, indexed by `place(route:kind:)`. An
+        /// entry can be stale, and must be checked.
         var positions: [Int] = []
         var waiters = Deque<Waiter>()
         var routes: [RouteKey] = []
         var routeNumbers: [RouteKey: Int] = [:]
-        /// The sizes of the latest frames, in bytes and operations. New frames get as much memory.
+        /// The initial capacity of a new frame in bytes, based on the size of recent frames. `itemCapacity` is the
+        /// equivalent in operations.
         var capacity = 512
         var itemCapacity = 1
-        /// The memory of earlier frames, for new ones.
+        /// The buffers of completed frames, kept for reuse by new frames.
         var spares: [ByteBuffer] = []
         var spareBytes = 0
         var newPipelines: [NewPipeline] = []
         var nextNumber: UInt64 = 1
     }
 
-    /// How many bytes such buffers may have together.
+    /// The maximum total capacity of the buffers that are kept for reuse.
     private static let spareBytesMax = 4 * SubmittedFrame.byteTarget
 
     private let state: Mutex<State>
@@ -90,7 +94,7 @@ final class SubmissionQueue: Sendable {
         state = Mutex(State(budget: Budget(countLimit: countLimit, byteLimit: byteLimit)))
     }
 
-    /// A number that is given out only once.
+    /// Returns a number that is unique within this client.
     func nextNumber() -> UInt64 {
         state.withLock { state in
             state.nextNumber += 1
@@ -98,7 +102,7 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// The number of a route, by which operations refer to it.
+    /// Returns the number by which operations refer to a route, and assigns the number on first use.
     func route(_ key: RouteKey) -> Int {
         state.withLock { state in
             if let number = state.routeNumbers[key] { return number }
@@ -117,7 +121,8 @@ final class SubmissionQueue: Sendable {
         state.withLock { $0.newPipelines.append((number, deliver)) }
     }
 
-    /// Submits an operation, which `write` encodes as an item, if there is room and no other operation waits for it.
+    /// Submits an operation that `write` encodes. Returns `full` if the client is at its limit of operations in flight,
+    /// or if other operations are waiting for capacity.
     func submit(
         route: Int, kind: OperationKind, sink: Sink, correlation: UInt64, deadline: NIODeadline,
         _ write: (inout ByteBuffer) -> Void
@@ -129,10 +134,12 @@ final class SubmissionQueue: Sendable {
         return refusal ?? .accepted(wake: wake)
     }
 
-    /// Submits operations in order until there is no room. Takes the lock only once for all of them.
+    /// Submits operations in order until the client reaches its limit of operations in flight. Takes the lock only
+    /// once.
     ///
-    /// - Parameter write: encodes the item at a position, and returns its correlation.
-    /// - Returns: how many were accepted, and why the next one was not.
+    /// - Parameter write: Encodes the operation at the given position, and returns its correlation number.
+    /// - Returns: The number of accepted operations, whether the event loop must be woken, and the reason why the next
+    ///   operation was rejected.
     func submit(
         count: Int, route: Int, kind: OperationKind, sink: Sink, deadline: NIODeadline,
         _ write: (Int, inout ByteBuffer) -> UInt64
@@ -151,7 +158,8 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Submits an encoded operation. If there is no room, it waits for its turn.
+    /// Submits an encoded operation. If the client is at its limit of operations in flight, the operation waits in a
+    /// FIFO queue.
     func submitOrWait(_ waiter: Waiter) -> Admission {
         state.withLock { state in
             guard !state.isShutDown else { return .shutDown }
@@ -194,8 +202,8 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Releases the room of ended operations, and accepts those that have waited longest. The caller must call `drain`
-    /// afterwards: until then, submissions don't wake the event loop.
+    /// Releases the capacity of completed operations, and admits waiting operations in order of arrival. The caller
+    /// must call `drain` afterwards, because submissions do not wake the event loop until then.
     func release(count: Int, bytes: Int) {
         state.withLock { state in
             state.budget.openCount -= count
@@ -210,11 +218,12 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Whether operations wait for room that those of another route may have.
+    /// Whether operations are waiting for capacity that operations of another route may be using.
     var hasContendingRoutes: Bool { state.withLock { !$0.waiters.isEmpty && $0.routes.count > 1 } }
 
-    /// Lets routes with few open operations exceed the limits by about 3 %, so that a cluster that is flooded or has no
-    /// leader can't block the others. The caller must call `drain` afterwards.
+    /// Admits waiting operations of routes that have few operations in flight, exceeding the limits by up to about 3%.
+    /// An overloaded or leaderless cluster therefore cannot block the other clusters. The caller must call `drain`
+    /// afterwards.
     func admitWaitersOfSmallRoutes(open: [(route: Int, bytes: Int)]) {
         state.withLock { state in
             let byteLimit = min(state.budget.byteLimit, .max / 2)
@@ -225,7 +234,8 @@ final class SubmissionQueue: Sendable {
                 bytes.charge(length, to: route)
             }
             for operation in open { charge(operation.route, operation.bytes) }
-            // The operations of one route keep their order.
+            // Once an operation of a route is not admitted, admit no later operation of that route, to preserve their
+            // order.
             var isRefused = [Bool](repeating: false, count: state.routes.count)
             for waiter in exchange(&state.waiters, with: []) {
                 let (route, length) = (waiter.route, waiter.item.readableBytes)
@@ -240,7 +250,8 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Takes the memory of a frame that is not used any more. New memory would cost more than writing the frame.
+    /// Keeps the buffer of a completed frame for reuse, because allocating a new buffer costs more than writing the
+    /// frame.
     func recycle(_ buffer: ByteBuffer) {
         guard buffer.capacity <= SubmittedFrame.byteTarget else { return }
         state.withLock { state in
@@ -251,7 +262,7 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Frees the memory that is kept for new frames.
+    /// Frees the buffers that are kept for reuse by new frames.
     func dropSpares() { state.withLock { ($0.spares, $0.spareBytes) = ([], 0) } }
 
     /// Removes the waiting operations for which a condition holds.
@@ -264,7 +275,7 @@ final class SubmissionQueue: Sendable {
         }
     }
 
-    /// Refuses all later submissions.
+    /// Rejects all later submissions, and frees the spare buffers.
     func shutDown() {
         state.withLock { state in
             state.isShutDown = true
@@ -274,7 +285,8 @@ final class SubmissionQueue: Sendable {
 }
 
 extension SubmissionQueue.State {
-    /// The position of the frame that collects operations of this route and kind. Adds one if there is none.
+    /// Returns the index in `building` of the frame that collects operations of this route and kind, and adds the frame
+    /// if necessary.
     fileprivate mutating func buildingPosition(route: Int, kind: OperationKind) -> Int {
         while positions.count <= Self.place(route: route, kind: kind) { positions.append(0) }
         let known = positions[Self.place(route: route, kind: kind)]
@@ -297,7 +309,8 @@ extension SubmissionQueue.State {
         return spares.removeLast()
     }
 
-    /// Notes who waits for the last items of a frame, and closes the frame if it is full.
+    /// Records the result sink and the deadline of the operations just added to a frame, and closes the frame if it is
+    /// full.
     fileprivate mutating func endRun(at position: Int, _ sink: Sink, _ deadline: NIODeadline) {
         let last = building[position].isTooLong ? building[position].removeLast() : nil
         building[position].endRun(sink, deadline)
@@ -321,7 +334,7 @@ extension SubmissionQueue.State {
         endRun(at: position, waiter.sink, waiter.deadline)
     }
 
-    /// Whether the caller must wake the event loop. Returns `true` only once until the event loop has taken all.
+    /// Returns whether the caller must wake the event loop. Returns `true` only once between two calls of `drain`.
     fileprivate mutating func wakeNeeded() -> Bool {
         defer { wakePending = true }
         return !wakePending

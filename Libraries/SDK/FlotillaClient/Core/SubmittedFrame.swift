@@ -8,22 +8,23 @@ struct SubmittedItem: Sendable {
     var length: Int
 }
 
-/// What consecutive operations of one submission have in common.
+/// The result sink and the deadline that consecutive operations of one submission share.
 struct SubmittedRun: Sendable {
     var sink: Sink
     var deadline: NIODeadline
-    /// The position after its last item. The first one is where the run before ends.
+    /// The index in the frame's `items` after the run's last operation. A run starts where the previous run ends.
     var end: Int
 }
 
-/// Operations that callers have submitted, encoded in the form of a frame: space for the head, then the items without
-/// the fields that are only known when they are sent.
+/// Submitted operations, encoded as a frame. The buffer begins with space for the headers, followed by the operations.
+/// Fields that are known only at the time of sending are left blank.
 struct SubmittedFrame: Sendable {
-    /// A frame is closed when another item like its last one would make it longer than this.
+    /// The target size of a frame in bytes. A frame is closed when another operation of the same size as its last one
+    /// would exceed the target.
     static let byteTarget = 256 << 10
     /// The most items that a node accepts in a frame.
     static let itemsMax = Limits.openCommandsPerConnection
-    /// The length of the frame's header and the batch's head.
+    /// The combined length of the frame header and the batch header, in bytes.
     static let headByteCount = FrameHeader.byteCount + CommandBatch.headByteCount
 
     var route: Int
@@ -32,12 +33,12 @@ struct SubmittedFrame: Sendable {
     var items: [SubmittedItem] = []
     var runs: [SubmittedRun] = []
 
-    /// An empty frame.
+    /// Creates an empty frame.
     ///
     /// - Parameters:
-    ///   - memory: is used again if nothing else refers to it.
-    ///   - capacity: the expected length in bytes.
-    ///   - count: the expected number of items.
+    ///   - memory: A buffer whose storage is reused if it is uniquely referenced.
+    ///   - capacity: The expected length in bytes.
+    ///   - count: The expected number of operations.
     init(route: Int, kind: OperationKind, memory: consuming ByteBuffer, capacity: Int, count: Int) {
         self.route = route
         self.kind = kind
@@ -51,15 +52,17 @@ struct SubmittedFrame: Sendable {
         buffer.writerIndex + (items.last?.length ?? 0) > Self.byteTarget || items.count >= Self.itemsMax
     }
 
-    /// Whether nodes would refuse the frame. Its last item must then go into another one.
+    /// Whether the frame exceeds the length that nodes accept, so that its last operation must be moved to another
+    /// frame.
     var isTooLong: Bool { buffer.writerIndex > Limits.frameBytes && items.count > 1 }
 
-    /// Writes items until one is refused, the frame is full, or all are written.
+    /// Encodes operations into the frame until an operation is rejected, the frame is full, or all operations are
+    /// written.
     ///
     /// - Parameters:
-    ///   - next: the position of the next item.
-    ///   - write: encodes the item at a position, and returns its correlation.
-    /// - Returns: why an item was refused, if one was.
+    ///   - next: The position of the next operation to encode.
+    ///   - write: Encodes the operation at the given position, and returns its correlation number.
+    /// - Returns: The reason why an operation was rejected, or `nil` if none was rejected.
     mutating func fill(
         from next: inout Int, to end: Int, in budget: inout SubmissionQueue.Budget,
         _ write: (Int, inout ByteBuffer) -> UInt64
@@ -88,7 +91,7 @@ struct SubmittedFrame: Sendable {
         buffer.writeImmutableBuffer(item)
     }
 
-    /// Notes who waits for the items that were added last.
+    /// Records the result sink and the deadline of the operations that were added since the previous call.
     mutating func endRun(_ sink: Sink, _ deadline: NIODeadline) {
         guard items.count > runs.last?.end ?? 0 else { return }
         runs.append(SubmittedRun(sink: sink, deadline: deadline, end: items.count))

@@ -3,13 +3,14 @@ import NIOCore
 import NIOPosix
 import Synchronization
 
-/// Lets some tasks work at a time, in the order in which they ask.
+/// A counting semaphore for tasks, which grants permits in order of request.
 package final class AsyncSemaphore: Sendable {
     private struct State {
-        /// When each turn began, by the number of its task.
+        /// The time at which each current permit was granted, by request number.
         var working: [Int: NIODeadline] = [:]
         var waiting: [Int: (signal: Signal, deadline: NIODeadline)] = [:]
-        /// The numbers of the last task that has asked, and of the last whose turn has come.
+        /// The number of the latest request for a permit. `lastServed` is the number of the latest request that was
+        /// granted or skipped.
         var lastAsking = 0
         var lastServed = 0
         var isTimerSet = false
@@ -20,7 +21,10 @@ package final class AsyncSemaphore: Sendable {
     private let loop: any EventLoop
     private let state = Mutex(State())
 
-    /// - Parameter longest: when a turn passes on although its work has not ended.
+    /// Creates a semaphore with `count` permits.
+    ///
+    /// - Parameter longest: The time after which a permit passes to the next task even if its holder has not finished,
+    ///   or `nil` for no limit.
     package init(
         _ count: Int, longest: TimeAmount? = nil, on loop: any EventLoop = MultiThreadedEventLoopGroup.singleton.any()
     ) {
@@ -56,7 +60,7 @@ package final class AsyncSemaphore: Sendable {
         return try await work()
     }
 
-    /// Ends the turns and the waits that have taken too long.
+    /// Reclaims the permits that were held for longer than `longest`, and wakes the waiters whose timeout has passed.
     private func expire() {
         let now = loop.now
         let late = change { state in
@@ -67,7 +71,7 @@ package final class AsyncSemaphore: Sendable {
         for waiter in late { waiter.signal.raise() }
     }
 
-    /// Changes the state, and hands out the turns that are free then.
+    /// Modifies the state under the lock, and then grants any free permits to waiting tasks.
     private func change<Value: Sendable>(_ body: (inout State) -> Value) -> Value {
         var (woken, needsTimer) = ([Signal](), false)
         let value = state.withLock { state in

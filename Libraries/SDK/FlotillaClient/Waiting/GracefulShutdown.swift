@@ -19,7 +19,8 @@ package func untilGracefulShutdown<Value: Sendable>(
 ) async throws -> Value? {
     guard acceptsNewWork else { return nil }
     do { return try await cancelWhenGracefulShutdown(work) } catch  where !acceptsNewWork && !Task.isCancelled {
-        // A command that is cancelled after it was sent fails with the error of an outage.
+        // Also suppress outage errors, because a command that is cancelled after it was sent fails with
+        // `outcomeUnknown` instead of `CancellationError`.
         guard error is CancellationError || (error as? FlotillaError)?.isOutage == true else { throw error }
         return nil
     }

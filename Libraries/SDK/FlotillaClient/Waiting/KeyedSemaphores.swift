@@ -1,19 +1,21 @@
 import Synchronization
 
-/// A semaphore for each key, for as long as somebody uses it.
+/// Provides one semaphore for each key. A semaphore is freed when no task uses it any more.
 package final class KeyedSemaphores<Key: Hashable & Sendable>: Sendable {
     private struct Entry { weak var semaphore: AsyncSemaphore? }
 
     private struct State {
         var entries: [Key: Entry] = [:]
-        /// With so many entries, the unused ones are removed.
+        /// The number of entries at which the entries of freed semaphores are next removed.
         var limit = 0
     }
 
     private let count: Int
     private let state = Mutex(State())
 
-    /// - Parameter count: how many tasks may work at a time for each key.
+    /// Creates an empty set of semaphores.
+    ///
+    /// - Parameter count: The number of permits of each key's semaphore.
     package init(_ count: Int) { self.count = count }
 
     package subscript(key: Key) -> AsyncSemaphore {
