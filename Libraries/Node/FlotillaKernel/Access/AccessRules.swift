@@ -1,23 +1,26 @@
 import FlotillaAccess
 import FlotillaWire
 
-/// What clients with certificates may do.
+/// The permissions of clients that authenticate with certificates, and how a node enforces these permissions.
 public struct AccessRules: Sendable {
-    /// Makes the identity of a new cluster from the one that a client has drawn, and from the cluster's name.
+    /// A function that derives a new cluster's ID from the ID that the client proposed and from the cluster's name.
     public typealias IdentityBinding = @Sendable (ClusterID, ClusterName) -> ClusterID
 
-    /// The rights of each name.
+    /// The access file, which grants permissions to the names in certificates.
     public var file: AccessFile
-    /// Whether what the file does not allow is refused. Otherwise it is done, and only noted: this shows what a new file would
-    /// refuse.
+    /// Whether requests that the access file does not allow are rejected. If `false`, such requests are executed and
+    /// only logged, which lets an operator see what a new file would reject.
     public var isEnforced: Bool
-    /// For clusters of clients that have not every right. It must be the same on all nodes, and nobody may be able to find
-    /// arguments for a result of their choice. That takes cryptography, which the kernel does not have.
+    /// Derives the ID of each cluster that is created by a client with limited permissions.
+    ///
+    /// The function must be the same on all nodes, and finding arguments that produce a chosen ID must be infeasible.
+    /// The caller supplies the function, because the kernel contains no cryptographic code.
     public var bindIdentity: IdentityBinding
 
-    /// Rules that hold at once.
+    /// Creates access rules from an access file.
     ///
-    /// - Parameter bindIdentity: by default identities stay as they are, which does only where no client misuses them.
+    /// - Parameter bindIdentity: derives the IDs of new clusters. The default keeps the ID that the client proposed,
+    ///   which is safe only if no client proposes the ID of another cluster.
     public init(
         file: AccessFile, isEnforced: Bool, bindIdentity: @escaping IdentityBinding = { identity, _ in identity }
     ) {

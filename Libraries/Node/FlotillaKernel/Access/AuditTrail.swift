@@ -1,7 +1,7 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// An administrative request and its outcome, for the log of the process.
+/// An administrative request and its outcome, as written to the node's log output.
 package struct AuditRecord: Equatable, Sendable, CustomStringConvertible {
     enum Outcome: Equatable {
         case pending, succeeded, unknown
@@ -11,7 +11,7 @@ package struct AuditRecord: Equatable, Sendable, CustomStringConvertible {
     let caller: Caller
     let type: FrameType
     let cluster: ClusterName?
-    /// What the request changes, in words.
+    /// A human-readable description of the change that the request asks for.
     let action: String
     var outcome = Outcome.pending
 
@@ -29,23 +29,25 @@ package struct AuditRecord: Equatable, Sendable, CustomStringConvertible {
     }
 }
 
-/// The administrative requests that have no response yet.
+/// Tracks administrative requests until the node responds to them, so that their outcomes can be logged.
 struct AuditTrail {
     struct Request: Hashable {
         let link: LinkID
         let correlation: UInt64
     }
 
-    /// A record has less than a kilobyte.
+    /// The maximum number of tracked requests. Each record uses less than a kilobyte.
     private static let recordsMax = 4_096
-    /// Requests wait for a minute at most, but a request whose connection has closed may never get a response.
+    /// How long a request is tracked. Requests time out within a minute, but a request whose connection has closed may
+    /// never get a response.
     private static let lifetime = Duration.seconds(90)
 
     private var open: [Request: (record: AuditRecord, until: Instant)] = [:]
 
-    /// Starts to wait for a response.
+    /// Starts to track `request` until its response is sent.
     ///
-    /// - Returns: a record whose outcome can no longer be tracked, if there is one.
+    /// - Returns: a record whose outcome can no longer be tracked: `record` itself if too many requests are tracked, or
+    ///   the record of an earlier request with the same key. Otherwise `nil`.
     mutating func begin(_ request: Request, _ record: AuditRecord, at now: Instant) -> AuditRecord? {
         var dropped: AuditRecord? = record
         if open.count < Self.recordsMax {

@@ -1,10 +1,10 @@
 import FlotillaWire
 
-/// Who is at the other end of a connection, as far as the connection itself shows.
+/// The identity of the remote end of a connection, as established by its TLS certificate.
 public enum Speaker: Equatable, Sendable, CustomStringConvertible {
-    /// Nothing shows it: the connection is not encrypted.
+    /// The identity is unknown, because the connection is not encrypted.
     case anybody
-    /// The owner of a certificate that counts here.
+    /// The remote end has presented a certificate that this node trusts.
     case certified(CertifiedName)
 
     public var description: String {
@@ -15,11 +15,11 @@ public enum Speaker: Equatable, Sendable, CustomStringConvertible {
     }
 }
 
-/// Who has asked for something, and from where, for the log of the process.
+/// The identity and address of the sender of a request, as shown in the node's log output.
 public struct Caller: Equatable, Sendable, CustomStringConvertible {
-    /// Who it is.
+    /// The sender's identity, as established by its certificate.
     public let speaker: Speaker
-    /// The other end of the connection; `nil` if that is not known.
+    /// The remote address of the connection, or `nil` if the address is unknown.
     public let address: NodeAddress?
 
     public var description: String { address.map { "\(speaker) at \($0)" } ?? speaker.description }

@@ -3,14 +3,14 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// What the owner of a certificate may do.
+/// Enforces the permissions that the access file grants to certificates.
 ///
-/// Connections that show none, and those of clients that may do everything, have the role `client`: nothing is looked up for
-/// their frames. Only those of other clients have the role `limitedClient`.
+/// Client connections without a certificate, and clients that have all permissions, get the role `client`, for which
+/// frames are not checked. All other clients get the role `limitedClient`, for which every frame is checked.
 extension Kernel {
-    /// Has other rules hold, also for connections that are open.
+    /// Replaces the access rules, and applies the new rules to the connections that are already open.
     ///
-    /// - Parameter rules: `nil` if each certificate gives every right.
+    /// - Parameter rules: the new rules, or `nil` to grant all permissions to every certificate.
     public func setAccess(_ rules: AccessRules?) {
         access = rules
         for link in links.all where !link.isUnidentified {
@@ -31,15 +31,16 @@ extension Kernel {
         if access?.isEnforced == true { silenceSessions() }
     }
 
-    /// Keeps members from sending anything more to the sessions of clients that may not write to their clusters any more.
+    /// Stops members from sending messages to the sessions of clients that have lost write permission for the cluster.
     private func silenceSessions() {
         for server in servers {
             for (session, id) in server.sessions.links where refusalToWrite(to: server, over: id) != nil {
                 server.sessions.links[session] = nil
-                // If the client gets the right back, it must know that there is a gap.
+                // Record the gap, so that the client learns that it missed messages if it regains the permission.
                 server.sessions.missed.insert(session)
             }
-            // These requests were allowed when they came, and would attach their connections once the sessions are known.
+            // Also drop keep-alives that are waiting for their session to be applied. They were allowed on arrival, and
+            // would later attach their connections to the session.
             for (session, early) in server.sessions.earlyKeepAlives
             where refusalToWrite(to: server, over: early.link) != nil {
                 server.sessions.earlyKeepAlives[session] = nil
@@ -59,7 +60,8 @@ extension Kernel {
         links[id]?.grants?.refusal(of: .write, to: server.creation.clusterName)
     }
 
-    /// Why a connection may not go on after this hello; `nil` if it may.
+    /// Returns the error with which to reject a connection whose hello declares `role`, or `nil` if the connection's
+    /// certificate permits that role. Also looks up the connection's permissions.
     func refusalOfSpeaker(of link: Link, saying role: Hello.Role) -> FlotillaError? {
         guard case .certified(let name) = link.speaker else { return nil }
         if let reason = name.refusal(of: role) { return FlotillaError(.refused, reason) }
@@ -67,7 +69,8 @@ extension Kernel {
         return refusalOfSpeaker(of: link)
     }
 
-    /// Why nobody with this certificate may be connected.
+    /// Returns the error with which to reject a connection whose certificate has no permissions at all, or `nil` if the
+    /// connection may stay open.
     private func refusalOfSpeaker(of link: Link) -> FlotillaError? {
         guard let grants = link.grants, grants.isEmpty else { return nil }
         let reason = "the access file of node \(identity.name) gives \(grants.name) no permissions"
@@ -86,7 +89,7 @@ extension Kernel {
 
     // MARK: Requests
 
-    /// Receives a frame of a client that has not every right.
+    /// Checks the permission for a frame from a client with limited permissions, and then handles or rejects the frame.
     func receiveFromLimitedClient(_ header: FrameHeader, _ body: ByteBuffer, on link: Link) throws(WireError) {
         guard let type = FrameType(rawValue: header.type), case .clients(let right) = type.admission,
             let reason = try refusal(of: right, type, body, on: link), isForbidden(reason, to: link)
@@ -99,7 +102,8 @@ extension Kernel {
         }
     }
 
-    /// Why a client may not send a frame; `nil` if it may. What is wrong with the frame itself is told by whoever handles it.
+    /// Returns the reason why the client lacks the permission for a frame, or `nil` if the frame is permitted. Other
+    /// problems, such as an unknown member, are left for the frame's handler to report.
     private func refusal(
         of right: Right, _ type: FrameType, _ body: ByteBuffer, on link: Link
     ) throws(WireError) -> String? {
@@ -110,8 +114,8 @@ extension Kernel {
             var reader = WireReader(body)
             uid = try reader.identifier()
         case .startSingleServer, .restoreServer, .restorePart, .restoreEntries:
-            // Their sender chooses the identities of a cluster and of its members. With those of another cluster, the new
-            // server would speak to that one's members as one of them.
+            // These requests need the permission for all clusters, because the sender chooses the cluster ID and member
+            // IDs. With the IDs of another cluster, the new member could impersonate a member of that cluster.
             return grants.refusal(of: right, to: nil)
         default:
             guard let request = try ClientRequest.decode(type, body: body) else { return nil }
@@ -127,21 +131,24 @@ extension Kernel {
         return grants.refusal(of: right, to: name)
     }
 
-    /// Why a client may not send a request; `nil` if it may.
+    /// Returns a `forbidden` error if the client lacks the permission for `request`, or `nil` if the request may
+    /// proceed.
     func refusal(of request: HealingRequest, on link: Link) -> FlotillaError? {
         guard case .clients(let right) = request.counterpart.admission else { return nil }
         let name = cluster(of: request.place)
-        // A request to an unknown server gets another error, by which its client looks for the leader.
+        // Let a request for an unknown member pass. It fails later with a different error, which makes the client look
+        // for the leader.
         guard name != nil || request.place == .node, let reason = link.grants?.refusal(of: right, to: name),
             isForbidden(reason, to: link)
         else { return nil }
         return FlotillaError(.forbidden, reason)
     }
 
-    /// A request to start a cluster, with an identity that no cluster of another name has.
+    /// Returns `request` with a cluster ID that is bound to the cluster's name, if the client has limited permissions.
     ///
-    /// Rights are given by names, but nodes know clusters by their identities. Whoever may start only some clusters could
-    /// otherwise draw the identity of another, and have its members told that they were removed.
+    /// Permissions are granted by cluster name, but nodes identify clusters by ID. Without the binding, a client that
+    /// may start only some clusters could choose the ID of another cluster, and cause the members of that cluster to be
+    /// told that they were removed.
     func withOwnIdentity(_ request: ClientRequest.StartCluster, from link: Link) -> ClientRequest.StartCluster {
         guard case .limitedClient = link.role, let access, request.cluster != .none else { return request }
         var bound = request
@@ -149,9 +156,9 @@ extension Kernel {
         return bound
     }
 
-    /// Notes what the access file does not allow.
+    /// Logs a violation of the access file, subject to a rate limit.
     ///
-    /// - Returns: whether it must not be done.
+    /// - Returns: whether the rules are enforced, in which case the caller must reject the request or connection.
     private func isForbidden(_ reason: String, to link: Link) -> Bool {
         let isEnforced = access?.isEnforced ?? false
         if forbidden.add(at: now) {
@@ -160,7 +167,8 @@ extension Kernel {
         return isEnforced
     }
 
-    /// The cluster that a request is about; `nil` if it is about the node.
+    /// Returns the name of the cluster that a request addresses, or `nil` if the request addresses the node or an
+    /// unknown member.
     func cluster(of place: RequestPlace) -> ClusterName? {
         switch place {
         case .node: nil
@@ -169,7 +177,7 @@ extension Kernel {
         }
     }
 
-    /// Logs how many requests were forbidden beyond those that are logged one by one.
+    /// Logs the number of forbidden requests whose individual log messages were suppressed by the rate limit.
     func reportForbiddenRequests() {
         let count = forbidden.resetUnloggedCount(at: now)
         if count > 0 { output.events.append(.moreRequestsForbidden(count)) }

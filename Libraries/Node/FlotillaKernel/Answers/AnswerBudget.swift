@@ -2,23 +2,24 @@ import DequeModule
 import FlotillaMemory
 import FlotillaWire
 
-/// Limits the memory that a node uses to respond to clients to 64 to 128 MiB, and divides that memory among flows.
+/// Limits the memory that a node uses to respond to clients to between 64 and 128 MiB, and divides that memory among
+/// flows. A flow is the work of one member, or of the node itself.
 ///
 /// Waiting requests may use one half. Reads from segments and unsent output use the other half, so that waiting
 /// requests cannot block responses.
 final class AnswerBudget {
-    /// A connection with this many unsent bytes gets no more answers.
+    /// When a connection has this many unsent bytes, its queries wait until the client has read more.
     static let connectionBytes = 1 << 20
-    /// What one read from segments reserves. It returns more only if a single query needs that.
+    /// The memory that one read from segments reserves. A read returns more data only if a single query needs more.
     static let readBytes = 1 << 20
-    /// Up to this size, the output of a connection is not counted.
+    /// A connection's unsent output is charged to the budget only if the output exceeds this size.
     static let freeBytes = 16 << 10
-    /// About the memory that a waiting request takes beside its body.
+    /// The approximate memory that a waiting request uses in addition to its body.
     static let requestBytes = 256
     private static let readsPerNode = 16
     private static let readsPerFlow = 8
 
-    /// The unsent output of one connection, oldest first.
+    /// Records how many of a connection's unsent bytes are charged to each flow, oldest bytes first.
     struct Account {
         fileprivate var parts = Deque<(flow: Int, bytes: Int)>()
         fileprivate var bytes = 0
@@ -28,12 +29,12 @@ final class AnswerBudget {
     private var requests: Share
     private var output: Share
     private var reads: [(job: UInt64, flow: Int)] = []
-    /// The connections whose output is counted.
+    /// The connections that have unsent output charged to the budget.
     private(set) var links: [Link] = []
     private var hasReleased = false
 
     init(limit: Int) {
-        // Each half must have room for the longest frame.
+        // Each half of the budget must be large enough for a frame of the maximum size.
         halfBytes = min(max(limit / 2, 32 << 20), 64 << 20)
         requests = Share(limit: halfBytes)
         output = Share(limit: halfBytes)
@@ -41,9 +42,10 @@ final class AnswerBudget {
 
     var usedBytes: Int { requests.used + output.used }
 
-    // MARK: Requests that wait
+    // MARK: Waiting requests
 
-    /// The watches of a flow are a holder of their own, so that they never take all room from its other queries.
+    /// Returns the key under which a request's memory is charged. The watches of a flow have a separate key, so that
+    /// they cannot use up the share of the flow's other queries.
     private func holder(_ flow: Int, _ isWatch: Bool) -> Int { 2 * flow + (isWatch ? 1 : 0) }
 
     func admitsRequest(of bytes: Int, flow: Int, isWatch: Bool = false) -> Bool {
@@ -60,20 +62,22 @@ final class AnswerBudget {
 
     // MARK: Output
 
-    /// The length of an answer is known only afterwards. It is taken to be as long as the flow's unsent output. So queries
-    /// stop well before applying does, and leave the reserve to the other flows.
+    /// Returns whether the budget has memory for another query result of `flow`.
+    ///
+    /// The result's size is not known in advance, so it is assumed to equal the flow's unsent output. Queries therefore
+    /// pause well before the applying of entries does, and leave the reserve to other flows.
     func admitsAnswer(of flow: Int) -> Bool { output.admits(min(output[flow], Limits.frameBytes), for: flow) }
 
-    /// Whether a server may apply entries, and so make replies and events.
+    /// Returns whether the budget allows the member with this flow to apply entries, which produces replies and events.
     @inline(__always)
     func admitsReplies(of flow: Int) -> Bool {
         output.used == 0 || output[flow] <= Self.connectionBytes || output.admits(0, for: flow)
     }
 
-    /// Whether some flows may be waiting for room.
+    /// Whether so little memory for output is free that some flows may be blocked.
     var isShort: Bool { output.used + Limits.frameBytes > halfBytes - halfBytes / 32 }
 
-    /// Counts what a flow has just written to a client.
+    /// Charges `flow` for the output that was just written to the client connection `link`.
     @inline(__always)
     func chargeOutput(on link: Link, to flow: Int) {
         if link.unsentBytes > Self.freeBytes { chargeLongOutput(on: link, to: flow) }
@@ -89,9 +93,10 @@ final class AnswerBudget {
         output.charge(bytes, to: flow)
     }
 
-    /// Releases the output that sockets have taken, or that was dropped with its connection.
+    /// Releases the memory charged for output that has been written to a socket, or discarded because its connection
+    /// closed.
     ///
-    /// - Returns: whether any room has become free since the last call.
+    /// - Returns: whether any memory was released since the last call.
     func settle() -> Bool {
         if !links.isEmpty {
             for link in links { release(link.account.bytes - (link.isOpen ? link.unsentBytes : 0), on: link) }
@@ -112,7 +117,7 @@ final class AnswerBudget {
         }
     }
 
-    /// Whether `settle` may find more room once this turn's output is sent.
+    /// Whether `settle` may report released memory after the output of the current event loop turn has been sent.
     var expectsCapacity: Bool { hasReleased || links.contains(where: \.isDirty) }
 
     // MARK: Reads from segments

@@ -1,26 +1,29 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Work whose amount a client decides: queries, long responses and reads from segments. It runs when the event loop has
-/// time and its answer has room. So a client that asks too much only waits longer itself.
+/// Schedules work whose amount depends on the client: queries, long responses and reads from segments. Such work runs
+/// only when the event loop has time and there is memory for the response, so a client that sends too many requests
+/// delays only itself.
 extension Kernel {
-    /// Most flows that are woken together find the room taken by the first, so a turn wakes few.
+    /// The maximum number of blocked flows that one event loop turn wakes. The number is small, because the first flows
+    /// usually consume all of the freed memory.
     private static let flowsWokenPerTurn = 32
-    /// Work that has waited longer is refused. Its client may have given up and asked again, and answers that nobody wants
-    /// would fill the connection.
+    /// How long work may wait before it is rejected. By then the client may have timed out and retried, and obsolete
+    /// responses would fill the connection.
     private static let workPatience = Duration.seconds(4)
 
-    /// Whether work may run without waiting.
+    /// Returns whether work can run immediately: the event loop has time, the memory for `need` is available, and no
+    /// earlier work would be overtaken.
     func mayRun(needing need: WaitingWork.Need, in flow: Int, on link: Link?) -> Bool {
         budget.allowsStep(of: flow) && link?.hasCapacity(for: flow) != false && answerBudget.meets(need, of: flow)
             && !waitingWork.hasWork(before: need, of: flow, on: link)
     }
 
-    /// Lets work wait, or refuses it if too much waits.
+    /// Queues work to run later, or calls `refuse` with a `busy` error if the waiting requests use too much memory.
     ///
-    /// The closures are kept by this kernel, so they can refer to it as `unowned`.
+    /// The kernel stores the closures, so they can capture the kernel as `unowned`.
     ///
-    /// - Parameter run: does one step, and returns whether that was the last.
+    /// - Parameter run: performs one step of the work, and returns whether the work is complete.
     func queueWork(
         needing need: WaitingWork.Need, in flow: Int, on link: Link?, bytes: Int = 0,
         run: @escaping () -> Bool, refuse: @escaping (FlotillaError) -> Void
@@ -34,9 +37,10 @@ extension Kernel {
         wakeOrBlock(flow)
     }
 
-    /// Handles a request that may take long, or have a long response.
+    /// Runs `work` for a request that may be slow or have a long response. If the event loop has no time or the
+    /// response has no memory, the work is queued instead.
     ///
-    /// - Parameter server: `nil` for a request about the node.
+    /// - Parameter server: the member that the request addresses, or `nil` if the request addresses the node.
     func serve(
         _ ticket: RequestTicket, by server: HostedServer?, needing need: WaitingWork.Need = .answer, bytes: Int = 0,
         _ work: @escaping (Kernel) -> Void
@@ -57,14 +61,18 @@ extension Kernel {
         endStep(of: server, since: began)
     }
 
-    /// Has a flow wait for time, or for room if it has none for its work.
+    /// Schedules `flow` for time on the event loop if its queued work can run, and otherwise marks the flow as waiting
+    /// for memory.
     func wakeOrBlock(_ flow: Int) {
         if canWork(flow) { budget.wake(flow) } else if waitingWork.hasWork(flow) { waitingWork.block(flow) }
     }
 
     private func canWork(_ flow: Int) -> Bool { waitingWork.hasWork(flow) { answerBudget.meets($0, of: flow) } }
 
-    /// - Returns: whether a step has run.
+    /// Runs one step of the queued work of `flow`. Work that has expired or whose connection has closed is rejected
+    /// instead.
+    ///
+    /// - Returns: `false` if the flow has no work that can run.
     func runWaitingWork(of flow: Int) -> Bool {
         let answers = answerBudget
         let lane = waitingWork.dequeueLane(
@@ -85,7 +93,7 @@ extension Kernel {
         return true
     }
 
-    /// Refuses the work of a server that leaves the tables.
+    /// Rejects all queued work of a member that is being removed from the kernel's tables.
     func refuseWaitingWork(of server: HostedServer, _ error: FlotillaError) {
         for item in waitingWork.drain(of: server.flow) {
             answerBudget.releaseRequest(of: item.bytes, flow: server.flow)
@@ -93,7 +101,7 @@ extension Kernel {
         }
     }
 
-    /// Wakes the flows that have got the room that they were waiting for.
+    /// Wakes the blocked flows for which enough response memory has become available.
     func resumeWaitingWork() {
         guard answerBudget.settle() || waitingWork.mayUnblockMore else { return }
         waitingWork.resumeLanes()
@@ -105,13 +113,14 @@ extension Kernel {
         for flow in flows { budget.wake(flow) }
     }
 
-    /// While room is short, closes the connections of clients that have stopped reading, the largest first.
+    /// Frees response memory when it is scarce, by closing the connections of clients that have stopped reading.
+    /// Connections with the most unsent bytes are closed first.
     func closeStalledClients() {
         guard answerBudget.isShort, waitingWork.waitsForCapacity else { return }
         let stalled = answerBudget.links.filter {
             $0.isOpen && $0.isStalled(for: configuration.suspicionCeiling, at: now)
         }
-        // A share of them with each check, so that thousands are gone within seconds.
+        // Close an eighth of the stalled connections in each check, so that even thousands are closed within seconds.
         for link in stalled.sorted(by: { $0.unsentBytes > $1.unsentBytes }).prefix(1 + stalled.count / 8) {
             let client = link.caller.address.map { "the client at \($0)" } ?? "a client"
             let reason =

@@ -2,29 +2,29 @@ import DequeModule
 import FlotillaConsensus
 import FlotillaWire
 
-/// Work for clients that could not run at once. The work of one connection keeps its order, and the connections of a flow
-/// take turns.
+/// Queues client work that could not run immediately. The work of one connection stays in order. The connections of one
+/// flow (a member, or the node itself) are served round-robin.
 struct WaitingWork {
-    /// What work needs beside time on the event loop.
+    /// The resource that work needs in addition to time on the event loop.
     enum Need: Int, CaseIterable {
         case nothing
-        /// Room for a read from segments, and on its connection.
+        /// Memory for a read from segments, and space in the connection's send buffer.
         case read
-        /// Room for an answer, in the node and on its connection.
+        /// Memory for a response in the node's `AnswerBudget`, and space in the connection's send buffer.
         case answer
     }
 
     struct Item {
-        /// The memory that it holds.
+        /// The memory that the waiting request occupies, in bytes.
         var bytes: Int
         var deadline: Instant
-        /// Does one step, and returns whether that was the last.
+        /// Performs one step of the work, and returns whether the work is complete.
         var run: () -> Bool
-        /// Called in place of further steps.
+        /// Rejects the request with an error. `run` is not called afterwards.
         var refuse: (FlotillaError) -> Void
     }
 
-    /// The work of one flow and one connection that has the same need.
+    /// A first-in, first-out queue of the work items that have the same flow, connection and `Need`.
     final class Lane {
         fileprivate let key: Key
         let link: Link?
@@ -32,7 +32,8 @@ struct WaitingWork {
 
         fileprivate init(_ key: Key, link: Link?) { (self.key, self.link) = (key, link) }
 
-        /// The work of a closed connection goes on, to be dropped.
+        /// Whether the lane must wait because its connection's send buffer is full. The lane of a closed connection is
+        /// never stalled, so that its work is dequeued and discarded.
         fileprivate var isStalled: Bool { link.map { $0.isOpen && !$0.hasCapacity(for: key.flow) } ?? false }
     }
 
@@ -43,11 +44,11 @@ struct WaitingWork {
     }
 
     private var lanes: [Key: Lane] = [:]
-    /// The lanes that take turns, by `place`.
+    /// The round-robin queues of lanes that are not stalled, indexed by `place(_:_:)`.
     private var ready: [Deque<Lane>] = []
-    /// The lanes whose connection has no room.
+    /// The lanes that wait because their connection's send buffer is full.
     private var stalled: [Lane] = []
-    /// The flows that wait for room in the node, in the order in which they began to.
+    /// The flows that wait for memory in the node's `AnswerBudget`, longest-waiting first.
     private var blocked = Deque<Int>()
     private var blockedSet: Set<Int> = []
 
@@ -58,7 +59,7 @@ struct WaitingWork {
     var isEmpty: Bool { lanes.isEmpty }
     var waitsForCapacity: Bool { !stalled.isEmpty || !blocked.isEmpty }
 
-    /// Whether new work would overtake some that waits.
+    /// Returns whether queued work must run before new work with the given need, flow and connection.
     func hasWork(before need: Need, of flow: Int, on link: Link?) -> Bool {
         guard !lanes.isEmpty else { return false }
         return need == .read && !blocked.isEmpty || hasWork(flow, need)
@@ -69,7 +70,7 @@ struct WaitingWork {
         place(flow, need) < ready.count && !ready[place(flow, need)].isEmpty
     }
 
-    /// Whether a flow has lanes that take turns, with a need that is met.
+    /// Returns whether `flow` has a lane that is not stalled and whose need satisfies `isMet`.
     func hasWork(_ flow: Int, where isMet: (Need) -> Bool = { _ in true }) -> Bool {
         !lanes.isEmpty && Self.needs.contains { hasWork(flow, $0) && isMet($0) }
     }
@@ -83,9 +84,10 @@ struct WaitingWork {
         putBack(lane)
     }
 
-    /// Removes and returns the lane whose turn it is. It must be put back.
+    /// Removes and returns the next runnable lane of `flow`, in round-robin order. The caller must return the lane with
+    /// `putBack(_:)`.
     ///
-    /// - Parameter stall: called for each connection that has no room.
+    /// - Parameter stall: called for each connection that is skipped because its send buffer is full.
     mutating func dequeueLane(of flow: Int, where isMet: (Need) -> Bool, stall: (Link) -> Void) -> Lane? {
         for need in Self.needs where hasWork(flow, need) && isMet(need) {
             while let lane = ready[place(flow, need)].popFirst() {
@@ -113,11 +115,12 @@ struct WaitingWork {
         return taken.flatMap(\.items)
     }
 
-    // MARK: Waiting for room
+    // MARK: Waiting for memory
 
     mutating func block(_ flow: Int) { if blockedSet.insert(flow).inserted { blocked.append(flow) } }
 
-    /// Lets lanes take turns again whose connection has room by now. Their flows count as blocked until `unblock`.
+    /// Requeues the stalled lanes whose connections have send buffer space again. Their flows are marked as blocked
+    /// until `unblock(_:areAll:)` is called.
     mutating func resumeLanes() {
         for lane in stalled where !lane.isStalled {
             putBack(lane)
@@ -126,14 +129,14 @@ struct WaitingWork {
         stalled.removeAll { !$0.isStalled }
     }
 
-    /// The first blocked flows that can go on.
+    /// Returns up to `limit` blocked flows that satisfy `canGoOn`, longest-waiting first.
     func blockedFlows(atMost limit: Int, where canGoOn: (Int) -> Bool) -> [Int] {
         var flows: [Int] = []
         for flow in blocked where flows.count < limit && canGoOn(flow) { flows.append(flow) }
         return flows
     }
 
-    /// Whether more blocked flows may be able to go on than were unblocked.
+    /// Whether the last call of `unblock(_:areAll:)` may have left some flows blocked that are able to continue.
     private(set) var mayUnblockMore = false
 
     mutating func unblock(_ flows: [Int], areAll: Bool) {

@@ -4,9 +4,9 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Requests of clients that archive clusters: they read snapshots, chunk by chunk, and committed entries.
+/// Serves the requests of backup clients, which read snapshots in chunks and read committed entries.
 extension Kernel {
-    /// The most bytes of entries in one response, unless a single entry is longer.
+    /// The maximum size of the entries in one response. A single entry that is larger is still sent.
     private static let logBytes = 1 << 20
 
     func receive(_ request: ArchiveRequest, correlation: UInt64, on link: Link) {
@@ -38,7 +38,8 @@ extension Kernel {
 
     // MARK: Announcements
 
-    /// If no snapshot was taken since then, the client waits for the next.
+    /// Responds with the snapshots that this node has taken since the announcement `number`. If there are none, the
+    /// request waits for the next snapshot.
     private func announceSnapshots(since number: UInt64, _ ticket: RequestTicket) {
         let news = recentSnapshots.since(number)
         guard recentSnapshots.waiters.count < Limits.announcedSnapshots else {
@@ -61,7 +62,9 @@ extension Kernel {
 
     // MARK: Snapshots
 
-    /// - Parameter name: `nil` for the newest snapshot.
+    /// Reads one chunk of a snapshot for a client, and prevents the snapshot's deletion while the client is reading.
+    ///
+    /// - Parameter name: the snapshot to read, or `nil` for the newest snapshot.
     private func readSnapshot(
         _ name: SnapshotName?, at position: SnapshotPosition, of server: HostedServer, _ ticket: RequestTicket
     ) {
@@ -84,7 +87,8 @@ extension Kernel {
         start(.readChunk(file, source.segments, position), of: server.uid, .archiveChunk(name, source, ticket))
     }
 
-    /// A chunk was read for a client.
+    /// Sends a client the snapshot chunk that a background job has read. If the job did not find the chunk, the read
+    /// may be retried.
     func chunkRead(
         _ content: SnapshotPart.Content, of name: SnapshotName, from source: ChunkSource, of server: HostedServer,
         to ticket: RequestTicket
@@ -97,7 +101,7 @@ extension Kernel {
         answer(content, of: name, at: source.position, from: server, to: ticket)
     }
 
-    /// Sends a chunk to a client. After the last one, the snapshot is not kept any more.
+    /// Sends a snapshot chunk to a client. After the last chunk, the snapshot is no longer retained for that client.
     private func answer(
         _ content: SnapshotPart.Content, of name: SnapshotName, at position: SnapshotPosition,
         from server: HostedServer, to ticket: RequestTicket
@@ -109,7 +113,8 @@ extension Kernel {
         respond(.archive(.snapshot(part)), from: server, to: ticket)
     }
 
-    /// Releases the snapshots that clients have stopped reading, and responds to clients that have waited long enough.
+    /// Releases the snapshots that clients have stopped reading, and responds to archive requests whose timeout has
+    /// expired.
     func checkArchiveReads() {
         let expired = recentSnapshots.waiters.removeExpired(at: now)
         respond(.archive(.announced(recentSnapshots.since(recentSnapshots.number))), to: expired)
@@ -122,7 +127,7 @@ extension Kernel {
 
     private func isConnected(client: ClientReaders.Client) -> Bool { links[LinkID(rawValue: client)] != nil }
 
-    /// Whether a job reads a chunk of a snapshot for a client.
+    /// Returns whether a background job is reading a snapshot chunk for `client`.
     private func isReadingChunk(for client: ClientReaders.Client) -> Bool {
         jobs.values.contains { job in
             if case .archiveChunk(_, _, let ticket) = job.work { ticket.link.rawValue == client } else { false }
@@ -131,12 +136,13 @@ extension Kernel {
 
     // MARK: Committed entries
 
-    /// Whether the body of a `readLog` has a flag behind its UID, index and timeout.
+    /// Returns whether a `readLog` request asks only to retain entries, without receiving them. The optional flag
+    /// follows the UID, index and timeout in `body`.
     static func wantsNoEntries(_ body: ByteBuffer) -> Bool {
         body.getInteger(at: body.readerIndex + 28, as: UInt8.self) == 1
     }
 
-    /// Keeps the entries from an index on for a client, and sends none of them.
+    /// Retains the Raft log from `index` onwards for a client, and responds without any entries.
     func holdLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
         logs.holdLog(of: server, from: index, for: ticket.link.rawValue, isConnected: isConnected(client:))
         answer(ByteBuffer(), from: server, to: ticket)
@@ -147,7 +153,8 @@ extension Kernel {
         serve(ticket, by: server, needing: need) { $0.readLog(from: index, of: server, ticket) }
     }
 
-    /// If no entry from the index on is committed yet, the client waits for one.
+    /// Responds with committed entries starting at `index`. If that entry is not committed yet, the request waits for
+    /// the commit.
     private func readLog(from index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
         let first = server.core.logTerms.baseIndex.next
         guard index >= first, index > .zero else { return answer(ByteBuffer(), from: server, to: ticket) }
@@ -173,7 +180,7 @@ extension Kernel {
         start(.read(slices, maxBytes: Self.logBytes), of: server.uid, .archiveLog(index, ticket))
     }
 
-    /// The last entry that is committed and in the log here.
+    /// Returns the index of the last entry that is both committed and present in the member's local log.
     private func committedHere(_ server: HostedServer) -> LogIndex {
         seal(server)
         return min(server.core.commitIndex, server.core.lastIndex)
@@ -186,7 +193,8 @@ extension Kernel {
         var next = index
         for region in regions where region.first <= next && next <= region.last {
             let (end, bytes) = region.extent(from: next, through: region.last, bytes: Self.logBytes)
-            // A single entry may be as long as a frame. It is sent alone then.
+            // Stop before the response exceeds the size limit. The first entry is always sent, and may fill a frame on
+            // its own.
             guard entries.readableBytes == 0 || entries.readableBytes + bytes <= Self.logBytes else { break }
             entries.writeImmutableBuffer(region.slice(from: next, through: end))
             next = end.next
@@ -195,8 +203,11 @@ extension Kernel {
         answer(entries, from: server, to: ticket, first: entries.readableBytes > 0 ? index : nil)
     }
 
-    /// - Parameter first: the first of the entries, if they were read from segments. The log may begin behind it by now,
-    ///   and the client would take them for lost.
+    /// Sends log entries to a client, together with the first available index and the commit index.
+    ///
+    /// - Parameter first: the index of the first entry, if the entries were read from segments. The log may have been
+    ///   compacted past that index during the read, and the client would then wrongly conclude that the entries are
+    ///   unavailable.
     private func answer(
         _ entries: ByteBuffer, from server: HostedServer, to ticket: RequestTicket, first: LogIndex? = nil
     ) {
@@ -206,7 +217,7 @@ extension Kernel {
         respond(.archive(.log(read)), from: server, to: ticket)
     }
 
-    /// Responds to clients whose entries are committed by now, or that have waited long enough.
+    /// Responds to the waiting `readLog` requests whose entries are now committed, or whose timeout has expired.
     func answerLogWaiters(of server: HostedServer) {
         let last = committedHere(server)
         for (ticket, index) in server.logWaiters.remove(where: { $0.awaited <= last }) {

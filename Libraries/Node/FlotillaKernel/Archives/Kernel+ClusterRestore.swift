@@ -4,12 +4,12 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Servers that start with the archived data of another cluster.
+/// Restores a cluster from a backup, by creating a member that starts with the archived data.
 ///
-/// Such a server is the only member of a new cluster, and has no vote. So it never leads with part of the state,
-/// whatever happens in the meantime. Clients send it a snapshot, chunk by chunk, and then entries, which it takes as if
-/// they came from a leader. The last entry is a configuration that gives it a vote. After that it is an ordinary
-/// server, and members can be added.
+/// The member is the only member of a new cluster, and starts as a non-voter, so it can never become leader with an
+/// incomplete state. The client sends a snapshot in chunks and then log entries, which the member processes as if a
+/// leader had sent them. The last entry is a configuration that makes the member a voter. From then on the member is an
+/// ordinary member, and others can be added.
 extension Kernel {
     func restore(_ request: ArchiveRequest.RestoreServer, _ ticket: RequestTicket) {
         let member = Member(
@@ -23,7 +23,8 @@ extension Kernel {
                 throw FlotillaError(.invalidArgument, "a member ID and a cluster ID are required")
             }
             try checkOwnDisk()
-            // The server holds the name from here on, so of two rivals at least one sees the other.
+            // Create the member before asking other nodes about the name. If two clusters start concurrently with the
+            // same name, at least one of them then discovers the other.
             let server = try createServer(start)
             askAllNodes(
                 PeerMessage.NameQuestion(name: request.name, cluster: request.cluster), for: .restore(server, ticket))
@@ -32,8 +33,9 @@ extension Kernel {
         }
     }
 
-    /// All nodes have said whether they hold the name of a restore, or are silent. Lost servers don't count: they are a
-    /// reason for a restore.
+    /// Accepts or rejects a restore after every node has either reported its members with the same cluster name or
+    /// failed to respond. Members in the `lost` state are not conflicts, because they are a typical reason for the
+    /// restore.
     func decideRestore(of server: HostedServer, rivals: [ServerSummary], _ ticket: RequestTicket) {
         guard !server.isDeleted else {
             return respond(
@@ -47,7 +49,8 @@ extension Kernel {
         durableStarts[server.uid]?.append(ticket)
     }
 
-    /// Whether a server has only a part of an archived state, or nothing of it yet.
+    /// Returns whether `server` was created for a restore that is not complete: the member is its cluster's only member
+    /// and is still a non-voter.
     func isWaitingForRestore(_ server: HostedServer) -> Bool {
         let members = server.core.configuration.members
         return members.count == 1 && members[0].uid == server.uid && !members[0].isVoter
@@ -61,14 +64,16 @@ extension Kernel {
 
     // MARK: The snapshot
 
-    /// The response names the position of the next chunk, or none when the snapshot is installed.
+    /// Writes one chunk of the snapshot that a client is restoring. The response contains the position of the next
+    /// expected chunk, or no position once the snapshot is installed.
     func receiveRestoredChunk(
         _ content: SnapshotPart.Content, at position: SnapshotPosition, of name: SnapshotName, for server: HostedServer,
         _ ticket: RequestTicket
     ) {
         if let refusal = refusal(of: server) { return respond(.error(refusal), to: ticket) }
         if server.core.commitIndex >= name.index {
-            // The last chunk may come again, because its response was lost. A chunk of an older snapshot may only be late.
+            // The snapshot is already installed. Report success, because the client may be resending the last chunk
+            // after a lost response, or the chunk may be a delayed part of an older snapshot.
             guard server.core.logTerms.term(at: name.index) == name.term else {
                 let reason = "\(server.creation.id) has been restored from another snapshot than \(name)"
                 return respond(.error(FlotillaError(.invalidArgument, reason)), to: ticket)
@@ -85,7 +90,8 @@ extension Kernel {
                 .error(FlotillaError(.invalidArgument, "snapshot index or term out of range: \(name)")), to: ticket)
         }
         if server.log.incoming?.name != name {
-            // As if a leader of the snapshot's term had offered it. That term must be durable before the installation.
+            // Start the transfer as if a leader in the snapshot's term had offered the snapshot, because that term must
+            // be durable before the snapshot is installed.
             step(
                 server,
                 .message(
@@ -116,10 +122,11 @@ extension Kernel {
 
     // MARK: Entries
 
-    /// The client gets its response when the entries are applied.
+    /// Appends log entries from a backup to a member that is being restored, and responds when the entries are applied.
     func appendRestoredEntries(_ entries: ByteBuffer, for server: HostedServer, _ ticket: RequestTicket) {
         if let refusal = refusal(of: server) { return respond(.error(refusal), to: ticket) }
-        // The entries may give the server its vote, and the log of a leader can't be replaced by a snapshot.
+        // Reject entries while a snapshot is being received. The entries could make the member a voter and then leader,
+        // and a snapshot must not replace a leader's log.
         guard server.log.incoming == nil, !server.log.work.isInstalling else {
             return respond(.error(FlotillaError(.busy, "\(server.creation.id) is receiving a snapshot")), to: ticket)
         }
@@ -168,11 +175,12 @@ extension Kernel {
         return last + count
     }
 
-    /// The highest index of a restored log. The cluster needs those above it for its own entries.
+    /// The upper bound on the indexes in a restored log. Higher indexes are reserved for the entries that the cluster
+    /// appends later.
     private static let highest = Limits.position / 2
 
-    /// The number of entries, the term of the last one, and the length of the longest body. The number is 0 if the
-    /// bytes are not entries, or contain the end of a cluster.
+    /// Returns the number of encoded entries, the term of the last entry, and the length of the longest body. The count
+    /// is 0 if the bytes are malformed, or contain an `endOfLife` entry, which would delete the cluster.
     private static func measure(_ entries: ByteBuffer) -> (count: Int, term: Term, longest: Int) {
         entries.withUnsafeReadableBytes { bytes in
             var (position, count, term, longest) = (0, 0, Term.zero, 0)
@@ -185,7 +193,7 @@ extension Kernel {
                 count += 1
                 term = header.term
             }
-            // All bytes must belong to entries.
+            // Treat the buffer as invalid unless it ends exactly at the end of an entry.
             return (position == bytes.count ? count : 0, term, longest)
         }
     }

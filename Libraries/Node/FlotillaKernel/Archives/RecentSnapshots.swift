@@ -3,7 +3,8 @@ import FlotillaWire
 
 /// The snapshots that this node has taken recently. Archivers wait for additions to this list.
 struct RecentSnapshots {
-    /// The number of the latest snapshot. Numbers have no meaning after a restart of the node.
+    /// The sequence number of the latest snapshot in the list. Sequence numbers are not valid across a restart of the
+    /// node.
     private(set) var number: UInt64
     private var snapshots: Deque<SnapshotAnnouncements.Snapshot> = []
     /// The clients that wait for the next snapshot.
@@ -18,7 +19,8 @@ struct RecentSnapshots {
         if snapshots.count > Limits.announcedSnapshots { snapshots.removeFirst() }
     }
 
-    /// The snapshots since a number. Marked as incomplete if the number is unknown, or too old.
+    /// Returns the snapshots that were added after the sequence number `old`. The result is empty and marked as
+    /// incomplete if `old` is unknown or too old.
     func since(_ old: UInt64) -> SnapshotAnnouncements {
         guard old <= number, number - old <= UInt64(snapshots.count) else {
             return SnapshotAnnouncements(number: number, isIncomplete: true, snapshots: [])

@@ -1,11 +1,11 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// What the owner of a kernel has measured.
+/// The memory usage and disk space that the kernel's owner, such as `NodeRuntime`, has read from the operating system.
 package struct SystemReading {
-    /// `nil` if the process is not the node's alone.
+    /// The resident memory of the process, or `nil` if the node shares the process with an application.
     var residentBytes: Int?
-    /// The disk of the data directory.
+    /// The total size and the free space of the file system that contains the data directory.
     var disk: (bytes: Int, freeBytes: Int)?
 
     package init(residentBytes: Int? = nil, disk: (bytes: Int, freeBytes: Int)? = nil) {
@@ -16,12 +16,12 @@ package struct SystemReading {
 
 /// Estimates how much memory and disk space the clusters on this node may still use.
 struct CapacityEstimator {
-    /// For how long a shortage counts as passing while the node frees room.
+    /// How long a memory shortage is considered temporary while the node is freeing memory.
     private static let memoryPatience = Duration.seconds(30)
     private static let diskPatience = Duration.seconds(10)
 
     let plan: MemoryPlan?
-    /// What the log and a compaction need on disk.
+    /// The disk space that the write-ahead log and one compaction need as working space.
     private let workingBytes: Int
     private var measurement = SystemReading()
     private var appliedAtMeasurement = 0
@@ -29,7 +29,8 @@ struct CapacityEstimator {
     private var diskShortSince: Instant?
 
     private(set) var free = FreeCapacity()
-    /// The disk space that large clusters must leave free, so that deleting still makes room.
+    /// The disk space that large clusters must leave free, so that the node can still write the snapshots and segments
+    /// that reclaim deleted data.
     private(set) var diskReserve = 0
 
     init(_ configuration: KernelConfiguration) {
@@ -37,43 +38,52 @@ struct CapacityEstimator {
         workingBytes = 2 * min(configuration.segmentMaxBytes, 1 << 30) + 4 * configuration.logFileBytes
     }
 
-    /// Whether the disk is so near its reserve that servers give back all the space that they can.
+    /// Whether the free disk space is so close to `diskReserve` that members must reclaim all the space that they can.
     private(set) var isDiskTight = false
 
-    /// Whether large clusters are refused, and the node does not expect more room.
+    /// Whether large clusters cannot grow for lack of memory, and the node does not expect to free memory soon.
     var lacksMemory: Bool { memoryShortSince != nil && free.memory?.isFreeing == false }
-    /// Whether disk space has been short for longer than a compaction explains. It stays set until space is free again.
+    /// Whether disk space has been low for longer than a compaction could explain. The flag stays set until enough
+    /// space is free again.
     private(set) var lacksDisk = false
 
-    /// - Parameter applied: the bytes of all entries that the node has applied.
+    /// Records a new measurement, and recomputes `diskReserve`.
+    ///
+    /// - Parameter applied: the total size of all entries that the node has applied.
     mutating func note(_ measurement: SystemReading, largestSnapshot: Int, applied: Int) {
         self.measurement = measurement
         appliedAtMeasurement = applied
         diskReserve = measurement.disk.map { largestSnapshot + min(workingBytes, $0.bytes / 4) } ?? 0
     }
 
-    /// A large snapshot or compaction takes disk space, and frees more when it ends.
+    /// Restarts the timer that measures how long disk space has been low. Called during a large snapshot or compaction,
+    /// which uses disk space temporarily and frees more when it completes.
     mutating func expectDiskSpace() { diskShortSince = nil }
 
     var isShortOfMemory: Bool { memoryShortSince != nil }
 
-    /// A snapshot keeps the state that it writes in memory, even what is deleted meanwhile.
+    /// Restarts the timer that measures how long memory has been low. Called while a large snapshot is being written,
+    /// because the snapshot keeps even deleted data in memory until it completes.
     mutating func expectMemory() { memoryShortSince = nil }
 
+    /// Recomputes `free` from the sizes of the state machines and the last measurement.
+    ///
     /// - Parameters:
-    ///   - restoring: the memory of states that are being restored.
-    ///   - awaited: the memory that a halted server waits for.
+    ///   - restoring: the memory of the state machines that are being restored from snapshots.
+    ///   - awaited: the memory that a halted member needs in order to restart.
     mutating func update(_ states: StateLedger, restoring: Int, awaited: Int, applied: Int, at now: Instant) {
         free.memory = memory(states, restoring: restoring, awaited: awaited, at: now)
         free.disk = disk(states, written: applied &- appliedAtMeasurement, at: now)
     }
 
-    /// The largest member that fits in place of an existing member. Sizes are estimates, so an eighth is kept free.
+    /// Returns the size of the largest member that would fit on this node in place of a member of size `old`. Sizes are
+    /// estimates, so an eighth of the space is kept free.
     func capacity(replacing old: MemberSize, storedBytes: Int, isWasteful: Bool) -> MemberSize {
         let memory = free.memory.map {
             old.memoryBytes + max($0.freeBytes / 8 * 7, min($0.smallBytes, $0.bytesWithReserve))
         }
-        // If many members fill the disk together, none of them frees the whole reserve. Each that has shrunk contributes.
+        // If many members fill the disk together, replacing one member cannot restore the whole reserve. Therefore also
+        // accept any replacement that is substantially smaller than the old member.
         let disk = measurement.disk.map {
             max(
                 ($0.freeBytes + storedBytes - diskReserve) / 8 * 7, isWasteful ? storedBytes / 2 : old.diskBytes / 4 * 3
@@ -113,14 +123,17 @@ struct CapacityEstimator {
         diskShortSince = space.freeBytes < diskReserve / 16 ? diskShortSince ?? now : nil
         lacksDisk = diskShortSince.map { lacksDisk || now - $0 >= Self.diskPatience } ?? false
         if diskShortSince != nil { space.limitHistory(of: states, to: diskReserve / 16, isUsedUp: true) }
-        // Growth alone never takes most of the reserve. A compaction or another program has, and may give it back.
+        // If most of the reserve is used, expect the space to be freed again. Cluster growth never uses that much, so
+        // the cause is a compaction or another process.
         space.isFreeing = diskShortSince.map { now - $0 < Self.diskPatience || free < diskReserve / 4 } ?? false
         return space
     }
 }
 
 extension FreeCapacity.Space {
-    /// The largest histories go first. If that is not enough, each tree keeps so little that one with few keys counts as small.
+    /// Sets `historyBytes`, the size above which trees must drop their history. The largest histories are dropped
+    /// first, until all histories fit into `total`. If the space is still used up, the limit becomes so low that a tree
+    /// with few keys is considered a small cluster.
     fileprivate mutating func limitHistory(of states: StateLedger, to total: Int, isUsedUp: Bool) {
         if states.historyBytes > total {
             historyBytes = states.largeHistory

@@ -7,21 +7,22 @@ import NIOCore
 /// Every change of a memory table or a command queue goes through this type, which measures the change.
 struct EntryMemory {
     let limit: Int
-    /// Invariant: the total size of the memory tables and command queues of all running and stopped servers.
+    /// Invariant: the total size of the memory tables and command queues of all running and stopped members.
     private(set) var bytes = 0
-    /// The approximate size of the largest table. The value is accurate only while flushes are due.
+    /// The approximate size of the largest memory table. The value is accurate only while more than half of the limit
+    /// is in use.
     private var largestTableBytes = 0
-    /// The free memory that the most recently refused commands need; zero once any command fits.
+    /// The free memory that the most recently rejected commands need. Reset to zero when any command fits.
     private var refusedBytes = 0
 
     init(limit: Int) { self.limit = limit }
 
     // MARK: Accounting
 
-    /// Starts to count the table of a recovered server.
+    /// Adds the memory table of a recovered member to the total.
     mutating func add(_ table: MemoryTable) { adjust(by: table.byteCount) }
 
-    /// Stops counting the table of a removed server.
+    /// Subtracts the memory table of a removed member from the total.
     mutating func remove(_ table: MemoryTable) { adjust(by: -table.byteCount) }
 
     @inline(__always)
@@ -58,26 +59,28 @@ struct EntryMemory {
 
     // MARK: Limits
 
-    /// The last part of the limit is reserved for servers that use little memory.
+    /// The last part of the limit, which is reserved for members that use little memory.
     private var reserve: Int { limit / 32 }
 
-    /// How much flushes should free. Flushes start at half of the limit.
+    /// The number of bytes that flushes to segments should free. Flushing starts when half of the limit is in use.
     var excessBytes: Int { bytes - limit / 2 }
 
-    /// Whether leaders refuse commands. That begins below the limit, and far below the limit for large commands.
+    /// Whether memory is so nearly used up that leaders reject commands. The threshold is slightly below the limit, or
+    /// far below the limit after large commands were rejected.
     var isExhausted: Bool { bytes > limit - max(limit / 16, refusedBytes) }
 
-    /// Whether the usage exceeds twice the limit, which is as far as followers may overshoot.
+    /// Whether the usage exceeds twice the limit, which is the most that followers may use.
     var isFarOverLimit: Bool { bytes / 2 > limit }
 
     func fits(_ more: Int = 0) -> Bool { bytes + more <= limit }
 
     func needsReserve(for more: Int) -> Bool { bytes + more > limit - reserve }
 
-    /// Returns the usage up to which the server of a table accepts commands.
+    /// Returns the node-wide memory usage up to which the member that owns `table` accepts commands.
     ///
-    /// Only servers that use far less than the largest server may use the reserve. If every server below the average
-    /// could, those servers would consume whatever flushes free, and the others would wait for their own flush.
+    /// Only members that use far less than the largest member may use the reserve. If every member below the average
+    /// could use the reserve, those members would consume all memory that flushes free, and the other members would
+    /// wait for their own flush.
     func limit(for table: MemoryTable, amongServers count: Int) -> Int {
         limit - (table.byteCount > largestTableBytes / 8 && count > 1 ? reserve : 0)
     }
@@ -86,9 +89,12 @@ struct EntryMemory {
         largestTableBytes = excessBytes > 0 ? tables.reduce(0) { max($0, $1.byteCount) } : 0
     }
 
-    /// - Parameter serverLimit: the result of `limit(for:amongServers:)` for the refusing server.
+    /// Records that commands were rejected for lack of memory, so that `isExhausted` reflects their size.
+    ///
+    /// - Parameter serverLimit: the result of `limit(for:amongServers:)` for the member that rejected the commands.
     mutating func recordRefusal(of commandBytes: Int, serverLimit: Int) {
-        // Flushes free only the upper half of the limit, so no other node is likely to accept larger commands.
+        // Ignore commands above half of the limit. Flushes free only the upper half, so transferring leadership to
+        // another node is unlikely to help.
         if commandBytes <= limit / 2 { refusedBytes = commandBytes + limit - serverLimit }
     }
 

@@ -1,43 +1,48 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Decides whether commands fit into the room that nodes have reported.
+/// Decides whether commands fit into the free memory and disk space that nodes have reported.
 ///
-/// A report is a moment old, and shows only what is applied. So the commands that this node's leaders have taken since count
-/// as growth. They count several times, because the leaders on other nodes spend the same room.
+/// Reports are slightly out of date, and reflect only applied entries. The commands that this node's leaders have
+/// accepted recently are therefore subtracted from the reported capacity. Their size is multiplied by the number of
+/// running nodes (at most five), because leaders on other nodes consume the same capacity.
 struct GrowthGate {
     enum Verdict {
         case fits
-        /// There may be room in a moment.
+        /// The commands do not fit now, but may fit soon, so the client should retry.
         case later
         case noRoom
     }
 
-    /// A tree takes up to six seconds to free what is deleted.
+    /// How long the node expects deleted data to remain in memory. A tree takes up to six seconds to free deleted data.
     private static let freeingTime = Duration.seconds(8)
 
-    /// The least room of any node that is up.
+    /// The smallest amount of free memory or disk space that any running node has reported.
     private var leastFreeBytes = Int.max
     private var recentBytes = 0
     private var weight = 1
-    /// The most data that this node has held lately, and when it last did.
+    /// The recent peak size of this node's state machines without their history, and the last time at which that size
+    /// was measured.
     private var mostData = (bytes: 0, at: Instant(nanoseconds: 0))
-    /// Whether any node that is up asks for history to be dropped.
+    /// Whether any running node has asked trees to drop history, because the node is low on memory or disk space.
     private(set) var isHistoryUnwanted = false
 
     private var spentBytes: Int { recentBytes &* weight }
 
-    /// Whether commands need a closer look.
+    /// Returns whether adding `bytes` might exceed the capacity of some node, in which case the caller must check each
+    /// voter with `verdict(adding:to:in:)`.
     func isNearLimit(adding bytes: Int) -> Bool { spentBytes &+ bytes > leastFreeBytes }
 
     mutating func charge(_ bytes: Int) { recentBytes &+= bytes }
 
-    /// Whether the entries that are not applied yet could matter. A short entry adds up to four times its length.
+    /// Returns whether unapplied entries of this total size could exceed the capacity of some node. A short entry can
+    /// grow the state by up to four times its length.
     func mayBeExceeded(byEntries bytes: Int) -> Bool { recentBytes > 0 && 4 * bytes * weight > leastFreeBytes }
 
-    /// Begins a period, in which applied commands count half as much as in the last. Call `note` for each node afterwards.
+    /// Begins a new accounting period, and halves the amount charged for commands that are already applied. Call
+    /// `note(_:)` for each running node afterwards.
     ///
-    /// - Parameter data: the memory of this node's states without their history.
+    /// - Parameter data: the memory of this node's state machines, without their history.
     mutating func beginPeriod(unapplied: Int, data: Int, at now: Instant) {
         recentBytes = max(recentBytes / 2, unapplied)
         weight = 0
@@ -47,7 +52,7 @@ struct GrowthGate {
     }
 
     mutating func note(_ freeCapacity: FreeCapacity) {
-        // In a larger fleet, the commands of a node are spread over more followers.
+        // Cap the multiplier, because in a larger fleet the commands of one node are spread over more followers.
         weight = min(weight + 1, 5)
         leastFreeBytes = min(
             leastFreeBytes, min(freeCapacity.memory?.freeBytes ?? .max, freeCapacity.disk?.freeBytes ?? .max))
@@ -56,10 +61,14 @@ struct GrowthGate {
         }
     }
 
-    /// Whether so many bytes were deleted a moment ago. The reports may not show that yet.
+    /// Returns whether at least `bytes` of data were deleted on this node recently. The capacity reports may not
+    /// reflect the deletion yet.
     func expectsCapacity(for bytes: Int, data: Int) -> Bool { mostData.bytes - data >= bytes }
 
-    /// - Parameter size: what the cluster has in that space already.
+    /// Decides whether a cluster may add `bytes` to one node's memory or disk space. Small clusters may use the
+    /// reserve.
+    ///
+    /// - Parameter size: the amount of that resource that the cluster already uses.
     func verdict(adding bytes: Int, to size: Int, in space: FreeCapacity.Space?) -> Verdict {
         guard let space else { return .fits }
         let free = size + bytes <= space.smallBytes ? space.bytesWithReserve : space.freeBytes

@@ -7,13 +7,15 @@ import NIOCore
 /// Updates this node's free capacity from the measurements of the kernel's owner, and reports the capacity to
 /// operators.
 extension Kernel {
-    /// Tells the kernel what the system reports. Without that, it takes its disk to have room until a write fails.
+    /// Passes the operating system's memory and disk measurements to the kernel. Without measurements, the kernel
+    /// assumes that the disk has free space until a write fails.
     package func measured(_ measurement: SystemReading) {
         capacity.backlog.setLimit(freeBytes: measurement.disk?.freeBytes, fileBytes: configuration.logFileBytes)
         capacity.estimator.note(measurement, largestSnapshot: capacity.states.largestSnapshot, applied: appliedBytes)
     }
 
-    /// Called with the periodic checks.
+    /// Recomputes this node's free capacity, and updates the `GrowthGate` with the capacity of all running nodes.
+    /// Called by the periodic checks.
     func updateCapacity() {
         updateReservations()
         updateOwnCapacity()
@@ -47,7 +49,8 @@ extension Kernel {
         jobs.values.contains { $0.work.logJob?.rewritesData == true && servers[$0.server].map(isLargeOnDisk) == true }
     }
 
-    /// The state of a deleted server may have been large.
+    /// Whether a background job is writing the snapshot of a large state machine. If the job's member was deleted, its
+    /// size is unknown and is assumed to be large.
     private var isWritingLargeSnapshot: Bool {
         jobs.values.contains { job in
             guard job.work.logJob?.writesSnapshot == true else { return false }
@@ -58,10 +61,10 @@ extension Kernel {
         }
     }
 
-    /// The memory that the kernel knows to be in use.
+    /// The memory that the kernel accounts for: state machines, log entries, and client requests and responses.
     package var countedBytes: Int { capacity.states.bytes + entryMemory.bytes + answerBudget.usedBytes }
 
-    /// Why the large clusters on this node can't grow; `nil` if they can.
+    /// The reason why large clusters on this node cannot grow, or `nil` if they can.
     package var capacityShortage: String? {
         capacity.estimator.lacksMemory ? Self.noMemory : capacity.estimator.lacksDisk ? Self.noDisk : nil
     }
@@ -82,7 +85,8 @@ extension Kernel {
 }
 
 extension HostedServer {
-    /// About how much a leader's entries add to its state once they are applied.
+    /// An estimate of how much the unapplied entries will grow the state machine. Zero unless this member is the
+    /// leader.
     fileprivate var unappliedGrowth: Int {
         guard core.role == .leader, failure == nil, table.contains(applied.next) else { return 0 }
         return table.regions(from: applied.next, through: table.lastIndex).reduce(0) {

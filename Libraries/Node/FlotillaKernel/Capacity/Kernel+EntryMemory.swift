@@ -4,9 +4,9 @@ import FlotillaStorage
 import FlotillaWire
 import HeapModule
 
-/// Keeps the entries in memory below their limit.
+/// Keeps the memory used by log entries below `memory-table-max-bytes`.
 extension Kernel {
-    /// Returns the node's memory usage up to which a server accepts commands.
+    /// Returns the node-wide memory usage of log entries up to which `server` accepts commands.
     func memoryLimit(for server: HostedServer) -> Int {
         entryMemory.limit(for: server.table, amongServers: servers.runningCount)
     }
@@ -21,43 +21,46 @@ extension Kernel {
         return FlotillaError(.busy, "memory-table-max-bytes (\(entryMemory.limit)) is reached on \(identity.name)")
     }
 
-    /// Releases the entries in memory that are applied and in segments, or that nothing needs.
+    /// Removes entries from the member's memory table that are both applied and stored in segments, or that are no
+    /// longer needed.
     func releaseMemory(of server: HostedServer) {
         let last = server.log.lastReleasableEntry(settled: server.releasableIndex, base: server.core.logTerms.baseIndex)
         entryMemory.update(server.table) { $0.release(through: last) }
     }
 
-    /// Flushes the servers with the most bytes in memory if all servers together use more than half of the limit.
+    /// Flushes the largest memory tables to segments if all memory tables together use more than half of the limit.
     ///
-    /// Otherwise flushes start when log files become full. But memory may reach the limit before that. Commands would
-    /// be refused then, so no log file would ever become full.
+    /// Flushes normally start when a write-ahead log file becomes full, but memory may reach its limit first. Commands
+    /// would then be rejected, so the file would never become full.
     func flushLargestServers() {
         entryMemory.measureLargest(of: servers.lazy.map(\.table))
         var excess = entryMemory.excessBytes
         // If the disk is full, `retryWrites` tries again later.
         guard excess > 0, logs.nextWriteRetry == nil else { return }
-        // A few of many servers are enough, so a heap is faster than sorting.
+        // Usually only a few of many members need a flush, so a heap is faster than sorting.
         var largest = Heap(
             servers.lazy.filter { $0.table.byteCount > 0 }
                 .map { MemoryShare(bytes: $0.table.byteCount, slot: $0.slot) })
         while excess > 0, let next = largest.popMax() {
             guard let server = servers[slot: next.slot] else { continue }
-            // Entries that stayed in memory after the last flush may not be needed any more.
+            // First release entries that had to stay in memory after the last flush, because they may no longer be
+            // needed.
             releaseMemory(of: server)
             excess -= next.bytes - server.table.byteCount
             logs.flush(server, through: server.table.lastIndex)
-            // If no flush could start, because the entries are not durable yet, this server frees no memory.
+            // Count the member's memory as freed only if a flush is running. A flush cannot start until the entries are
+            // durable.
             if server.log.work.isWritingSegments { excess -= server.table.byteCount }
         }
     }
 }
 
-/// The bytes that a server has in memory.
+/// The size of one member's memory table, used to find the largest tables.
 private struct MemoryShare: Comparable {
     var bytes: Int
     var slot: Int
 
-    /// If two have the same size, the one with the lower slot counts as larger.
+    /// Orders by size. Of two equal sizes, the value with the lower slot is considered larger.
     static func < (left: MemoryShare, right: MemoryShare) -> Bool {
         left.bytes != right.bytes ? left.bytes < right.bytes : left.slot > right.slot
     }

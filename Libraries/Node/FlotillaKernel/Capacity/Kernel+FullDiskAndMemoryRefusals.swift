@@ -3,13 +3,13 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Leaders refuse commands for which a node lacks disk space or memory. A refused command never enters the log, so no
-/// limit changes what a state machine replies. There are two stages:
+/// Makes leaders reject commands for which a node lacks disk space or memory. A rejected command never enters the log,
+/// so resource limits never affect the replies of a state machine. There are two stages:
 ///
-/// 1. When memory or disk space is nearly used up, commands that add data are refused. Every running voter needs the
-///    memory, because a follower cannot refuse to apply. Only a majority needs the disk space.
-/// 2. All commands are refused with `busy` while the disk, the write-ahead log, the memory tables or the client's
-///    connection is full, or while no majority of the voters can store more entries.
+/// 1. When memory or disk space is nearly used up, commands that add data are rejected. Every running voter must have
+///    the memory, because a follower cannot refuse to apply entries. Only a majority must have the disk space.
+/// 2. All commands are rejected with `busy` while the disk, the write-ahead log, the memory tables or the client's
+///    connection is at its limit, or while no majority of the voters can store more entries.
 extension Kernel {
     // MARK: Commands that add data
 
@@ -25,18 +25,19 @@ extension Kernel {
         }
     }
 
-    /// `nil` for a node that is down.
+    /// Returns the free memory and disk space that `node` last reported, or `nil` if the node is down.
     private func reportedCapacity(of node: NodeID) -> FreeCapacity? {
         node == identity.id ? capacity.estimator.free : peersByID[node].flatMap { $0.isUp ? $0.freeCapacity : nil }
     }
 
-    /// Those of the voters that lack disk space; none if the others are a majority.
+    /// Returns the voters that lack disk space, or an empty array if the remaining voters form a majority.
     private func blocking(_ voters: [Voter], of server: HostedServer, lacksDisk: (Voter) -> Bool) -> [Voter] {
         let others = voters.filter { !lacksDisk($0) }.map(\.uid)
         return server.core.configuration.hasMajority(where: others.contains) ? [] : voters.filter(lacksDisk)
     }
 
-    /// The error for those commands of a frame that may grow the state; `nil` if there is room for all.
+    /// Returns the error with which to reject commands that may grow the state by `bytes`, or `nil` if the voters have
+    /// enough memory and disk space.
     func refusalOfGrowth(by bytes: Int, of server: HostedServer, on link: Link) -> FlotillaError? {
         let voters = runningVoters(of: server)
         func memory(_ voter: Voter) -> GrowthGate.Verdict {
@@ -56,19 +57,22 @@ extension Kernel {
         guard let final = reason(where: { $0 == .noRoom }) else {
             return reason { $0 != .fits }.map { FlotillaError(.busy, $0) }
         }
-        // A new leader does not know yet which commands are copies of applied ones.
+        // Return the permanent error `noRoom` only if a retry cannot help. In particular, a new leader that has applied
+        // no entry of its term cannot yet recognize retries of applied commands.
         let isFinal =
             link.features.understandsNoRoom && server.appliedTerm == server.core.term
             && !capacity.gate.expectsCapacity(for: bytes, data: capacity.states.dataBytes)
         return FlotillaError(isFinal ? .noRoom : .busy, "\(final); delete data, or add capacity")
     }
 
-    /// The ledger of a node without a limit may be a second behind.
+    /// Returns the memory used by the member's state machine. Prefers the state machine's own estimate, because on a
+    /// node without a memory limit the value in the `StateLedger` may be a second old.
     func stateBytes(of server: HostedServer) -> Int {
         server.machine.estimatedMemoryBytes ?? capacity.states[server.slot]
     }
 
-    /// Has a leader's machine drop history where growth would otherwise be refused.
+    /// Tells a leader's state machine to drop its history if the voters are so low on memory or disk space that
+    /// commands would otherwise be rejected.
     func dropHistoryIfUnwanted(of server: HostedServer, effects: inout Effects) {
         guard capacity.gate.isHistoryUnwanted, case let bytes = server.machine.historyBytes, bytes > 0 else { return }
         func isUnwanted(in space: FreeCapacity.Space?) -> Bool { (1..<bytes).contains(space?.historyBytes ?? 0) }
@@ -104,7 +108,8 @@ extension Kernel {
 
     /// Returns an error if the leader needs members on full nodes to commit commands, and otherwise `nil`.
     func refusalForFullMembers(of server: HostedServer) -> FlotillaError? {
-        // A full node refuses by its own limits, which leave the last memory to small clusters. Its followers do the same.
+        // Skip the check if this node is full too. The node then rejects commands by its own limits, which reserve the
+        // last memory for small clusters, and the followers' nodes do the same.
         guard !isFull else { return nil }
         let voters = server.core.peerOverview.filter { $0.isVoter && $0.isUp }
         let full = voters.filter { isFull($0.uid, of: server) }.compactMap { server.name(of: $0.uid)?.node.description }

@@ -5,23 +5,26 @@ import FlotillaWire
 
 /// Detects that this node's disk, write-ahead log or memory is full, and transfers leadership to other nodes.
 extension Kernel {
-    /// How long there must be no room before the node counts as full. A log at its limit may have room again in a
-    /// moment.
+    /// How long the node must be out of memory or disk space before it is considered full. The delay is needed because
+    /// a write-ahead log at its limit often frees space quickly.
     private static let fullDelay = Duration.seconds(1)
-    /// How much later its leaders hand over. By then other full nodes have told this one that they are full.
+    /// How long leaders wait after the node becomes full before they transfer leadership. The delay gives other full
+    /// nodes time to report that they are full too.
     private static let handoverDelay = Duration.milliseconds(500)
-    /// How long there must be no room before a leader hands over to a node that was full within the last minute.
+    /// How long this node must be out of capacity before its leaders transfer leadership to a node that was itself full
+    /// within the last minute.
     private static let delayForUnsteady = Duration.seconds(5)
     private static let unsteadyTime = Duration.seconds(60)
 
-    /// Why the node can't take commands; `nil` if it has room.
+    /// The reason why the node has no memory or disk space for commands, or `nil` if it has enough.
     private var reasonForBeingFull: String? {
         if walStatus.diskFull { return "the disk of the write-ahead log is full" }
         if walStatus.limitReached { return "wal-max-total-bytes is reached" }
         return entryMemory.isExhausted ? "memory-table-max-bytes is reached" : nil
     }
 
-    /// Checks whether there is room for commands. If there is none for a while, leaders hand over.
+    /// Updates whether this node is full, that is, out of memory or disk space for commands. If the node stays full,
+    /// its leaders transfer leadership to other nodes.
     func checkCapacity() {
         isAnyPeerFull = peers.contains { $0.isUp && $0.isFull }
         guard let reason = reasonForBeingFull else {
@@ -49,24 +52,27 @@ extension Kernel {
         self.isFull = isFull
         output.events.append(event())
         for peer in peers { peer.nextPing = now }
-        // Members with room campaign first. If all are full, one of them leads all the same.
+        // Update election priorities, so that members on nodes with free capacity campaign first. If all nodes are
+        // full, a member on a full node still becomes leader.
         for server in servers { checkFitnessToLead(of: server) }
     }
 
-    /// Hands over to a member with room, if a majority has room and so can commit commands without this node.
+    /// Transfers leadership to a member whose node has free capacity, provided that such members form a majority and
+    /// can commit commands without this node.
     ///
-    /// - Parameter duration: how long this node has had no room.
+    /// - Parameter duration: how long this node has been out of capacity.
     private func handOverFromFullNode(_ server: HostedServer, after duration: Duration) {
         handOver(server, because: .noRoom) { candidates in
             let able = selfSufficient(candidates, in: server)
-            // A node that was full within the last minute may be full again as soon as it leads, and hands over once a
-            // minute at most. This node may have room again sooner.
+            // Prefer nodes that were not full within the last minute. A recently full node may fill up again as leader,
+            // and can transfer leadership only once a minute, whereas this node may recover sooner.
             let steady = able.filter { !wasFull($0.uid, of: server) }
             return steady.isEmpty && duration >= Self.delayForUnsteady ? able : steady
         }
     }
 
-    /// Whether a leader refuses even short commands, such as those that renew leases.
+    /// Returns whether the leader `server` is so low on capacity that it rejects even short commands, such as lease
+    /// renewals.
     func refusesAllCommands(_ server: HostedServer) -> Bool {
         walStatus.diskFull || walStatus.limitReached
             || entryMemory.bytes > memoryLimit(for: server)

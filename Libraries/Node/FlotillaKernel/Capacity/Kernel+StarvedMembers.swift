@@ -4,12 +4,13 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Members that lack the memory or the disk space to catch up report that to their leaders. `StarvedMembers` decides what
-/// a leader does.
+/// Handles starved members, which lack the memory or disk space to catch up. A starved member reports its state to the
+/// leader, and `StarvedMembers` decides how the leader reacts.
 extension Kernel {
     // MARK: On the member's node
 
-    /// The write-ahead log may have a separate disk, on which a replacement frees nothing.
+    /// Whether the data directory's disk is full. A full write-ahead log is not sufficient, because the log may be on a
+    /// separate disk, where replacing a member frees nothing.
     private var isOutOfDiskSpace: Bool { isDataDiskFull || walStatus.diskFull && capacity.estimator.isDiskTight }
 
     func lacksDiskSpace(_ server: HostedServer) -> Bool {
@@ -22,12 +23,14 @@ extension Kernel {
         capacity.spaceFailures.isPersistent(for: server.uid) && capacity.estimator.isDiskTight
     }
 
-    /// Whether most of a server's files are obsolete, and the server has no disk space to rewrite the rest.
+    /// Returns whether most of the data in a member's files is obsolete, but the member has no disk space to rewrite
+    /// the live data.
     private func cannotReclaim(_ server: HostedServer) -> Bool {
         cannotWriteFiles(server) && server.log.storedBytes > server.log.policy.idleSlackBytes + 2 * server.liveBytes
     }
 
-    /// Only one such server asks for a replacement, because the freed space may be enough for the other servers.
+    /// The member with the most obsolete data among the members that lack the disk space to compact. Only this member
+    /// asks to be replaced for that reason, because the freed space may be enough for the others.
     private var mostWastefulServer: HostedServer? {
         servers.filter { cannotReclaim($0) && $0.core.configuration.voters.count > 1 && $0.core.leader != nil }
             .max { $0.log.storedBytes - $0.liveBytes < $1.log.storedBytes - $1.liveBytes }
@@ -38,7 +41,8 @@ extension Kernel {
     func reportStarvedServers() {
         capacity.spaceFailures.expire(at: now)
         guard isOutOfDiskSpace || capacity.halted.leastBytes > 0, capacity.nextStarvationReport <= now else { return }
-        // Each pause between two attempts to receive a snapshot has a report.
+        // Report slightly more often than a snapshot transfer is retried, so that a report is sent during each pause
+        // between two attempts.
         capacity.nextStarvationReport = now + (IncomingTransfer.fullDiskPause - .seconds(1))
         for server in servers where server.core.role == .leader && cannotWriteFiles(server) {
             handOverForDiskSpace(server)
@@ -54,7 +58,8 @@ extension Kernel {
         }
     }
 
-    /// Only a leader that has the disk space for a snapshot can replace starved members.
+    /// Transfers leadership to a member with free disk space, because a leader must write a snapshot before it can
+    /// replace a starved member.
     private func handOverForDiskSpace(_ server: HostedServer) {
         handOver(server, because: .noRoom) { candidates in
             selfSufficient(candidates, in: server).filter {
@@ -63,9 +68,11 @@ extension Kernel {
         }
     }
 
-    /// Returns `nil` if replacing the server would free nothing worthwhile, or if the free disk space is unknown.
+    /// Returns the report that tells the leader that `server` lacks memory or disk space. Returns `nil` if replacing
+    /// the member would free too little, or if the free disk space is unknown.
     private func starvationReport(of server: HostedServer, isWasteful: Bool) -> StarvationReport? {
-        // A halted server that fits only waits for its turn to restart.
+        // A halted member whose state fits into the free memory needs no replacement, because it will be restarted
+        // soon.
         let lacksMemory = capacity.halted.bytes(neededBy: server.slot).map { $0 > memoryForHaltedServers } ?? false
         guard
             lacksMemory
@@ -85,7 +92,8 @@ extension Kernel {
     func receive(_ report: StarvationReport, from peer: Peer) {
         guard let server = servers[report.member.cluster], server.core.role == .leader else { return }
         guard let member = server.core.configuration.member(report.member.server) else {
-            // The sender cannot store the entry that has removed it.
+            // The sender was removed from the cluster, but has no space to store the entry that says so. Handle the
+            // report as an inquiry from a removed member.
             return receive([report.member], from: peer)
         }
         guard member.nodeID == peer.id, !server.cannotServe else { return }

@@ -4,10 +4,11 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// Keeps the ledger of states, and halts servers whose states don't fit.
+/// Tracks the memory of state machines in the `StateLedger`, and halts members whose state does not fit.
 ///
-/// Leaders refuse growth long before that. It happens on a node whose limit was lowered, or that was away while the others
-/// grew. Such a server votes and stores entries, and starts again once there is room.
+/// Leaders normally reject commands long before a member must halt. A member halts only if its node's limit was
+/// lowered, or if the node was offline while the cluster grew. A halted member still votes and stores entries, and
+/// restarts when enough memory is free.
 extension Kernel {
     func measureState(of server: HostedServer) {
         let bytes =
@@ -17,30 +18,35 @@ extension Kernel {
         if let plan = capacity.estimator.plan { capacity.restores?.setFree(plan.ceiling - capacity.states.bytes) }
     }
 
-    /// Also estimates the next snapshot. It has at most what is in memory, since values in the log stay there.
+    /// Records the memory of the member's state machine and the estimated size of its next snapshot. The snapshot is no
+    /// larger than the state in memory, because values that are stored in the log are not copied into it.
     func measureStateAndSnapshot(of server: HostedServer) {
         measureState(of: server)
         capacity.states.note(nextSnapshot: min(capacity.states[server.slot], server.liveBytes), of: server.slot)
     }
 
-    /// Called when a snapshot is durable, from which restarts begin now.
+    /// Resets the recorded peak memory of the member's state machine. Called when a snapshot is durable, because a
+    /// restart no longer replays the earlier, possibly larger states.
     func forgetEarlierSizes(of server: HostedServer) {
         if capacity.estimator.plan != nil, capacity.states.hasShrunk(server.slot) {
-            // New members must begin from it too. They would apply the whole log if its first entry were still there.
+            // Drop the first log entry, so that new members receive the snapshot. Otherwise they would replay the whole
+            // log, including the larger earlier states.
             logs.limitTail(of: server, toAfter: LogIndex(1))
         }
         capacity.states.snapshotEnded(of: server.slot)
         if server.hasMachine { measureStateAndSnapshot(of: server) }
     }
 
-    /// Gives a server another machine, whose size does not continue that of the old one.
+    /// Replaces a member's state machine, and resets the memory statistics that were recorded for the old state
+    /// machine.
     func setMachine(_ machine: HostedMachine, of server: HostedServer) {
         server.machine = machine
         capacity.states.remove(server.slot)
         measureStateAndSnapshot(of: server)
     }
 
-    /// Called after a server has applied entries, if the node has a memory limit.
+    /// Halts `server` if its state machine has grown and the node's state machines now exceed `plan.ceiling`. Small
+    /// state machines are exempt. Called after applying entries, if the node has a memory limit.
     @inline(never)
     func haltIfTooLarge(_ server: HostedServer, _ plan: MemoryPlan) {
         let before = capacity.states[server.slot]
@@ -53,7 +59,8 @@ extension Kernel {
         haltForMemory(server, needing: bytes)
     }
 
-    /// The size of a machine without an estimate is only a guess.
+    /// Returns whether `server` may be halted for lack of memory. The catalogue is exempt, as are state machines
+    /// without a memory estimate, whose size is only a guess.
     func mayHaltForMemory(_ server: HostedServer) -> Bool {
         !server.isCatalogue && server.machine.estimatedMemoryBytes != nil
     }
@@ -68,7 +75,8 @@ extension Kernel {
         capacity.halted.add(server.slot, needing: bytes, at: now)
     }
 
-    /// Takes the snapshots that lower what a restart needs, and restarts a halted server that fits. Called once a second.
+    /// Snapshots state machines that have shrunk, to reduce the memory that a restart would need. Also restarts one
+    /// halted member if its state now fits. Called once a second.
     func checkStateMemory() {
         guard let plan = capacity.estimator.plan else { return }
         if capacity.states.peakBytes > max(plan.snapshotLevel, capacity.states.bytes + plan.snapshotLevel - plan.states)
@@ -86,7 +94,8 @@ extension Kernel {
 
     var memoryForHaltedServers: Int { (capacity.estimator.plan?.statesWithReserve ?? .max) - capacity.states.bytes }
 
-    /// How many bytes a server reads from its segments at a time to apply them. After a restart all may do so at once.
+    /// The number of bytes that a member reads from its segments at a time in order to apply them. The memory is
+    /// divided among all members, because all may replay at the same time after a restart.
     var replayBytes: Int {
         let share = capacity.estimator.plan.map { max(16 << 10, $0.replay / max(1, servers.runningCount)) }
         return min(configuration.applyBytesPerTurn, share ?? .max)

@@ -1,28 +1,30 @@
-/// How a node divides `memory-max-bytes`.
+/// Divides a node's `memory-max-bytes` among state machines, log entries and buffers.
 package struct MemoryPlan: Sendable {
-    /// A smaller one would leave no room for the longest commands.
+    /// The smallest allowed memory limit. With a lower limit, commands of the maximum size would not fit.
     package static let leastLimit = 256 << 20
 
     package let limit: Int
 
-    // MARK: States, in rising order
+    // MARK: Thresholds for state machines, in ascending order
 
-    /// Above this, trees drop history.
+    /// The total size of all state machines above which trees drop history.
     var historyLevel: Int { limit / 32 * 14 }
-    /// The limit of all states. Above it only small clusters grow.
+    /// The normal limit on the total size of all state machines. Above this limit, only small clusters may grow.
     var states: Int { limit / 32 * 16 }
-    /// If a restart needs more, states that have shrunk get new snapshots.
+    /// If a restart would need more memory than this threshold, the node snapshots the state machines that have shrunk.
     var snapshotLevel: Int { limit / 32 * 17 }
-    /// If a restart needs more, growth waits for these snapshots.
+    /// If a restart would need more memory than this threshold, large clusters cannot grow until new snapshots have
+    /// reduced that need.
     var restartLevel: Int { limit / 32 * 18 }
-    /// The limit with the reserve for small clusters.
+    /// The limit on the total size of all state machines, including the reserve for small clusters.
     var statesWithReserve: Int { limit / 32 * 20 }
-    /// A server halts rather than take the states above this. With entries and buffers, that is about 90 % of the limit.
+    /// The total size of all state machines above which a growing member halts. With log entries and buffers added, the
+    /// node then uses about 90% of its limit.
     var ceiling: Int { limit / 32 * 21 }
 
-    /// The largest state that counts as small.
+    /// The maximum state machine size at which a cluster is considered small and may use the reserve.
     var smallState: Int { limit / 512 }
-    /// So much history of all trees together stays until the states reach their limit.
+    /// The total amount of history that trees may keep until the state machines reach their memory limit.
     var history: Int { limit / 16 }
 
     // MARK: Entries and buffers
@@ -36,9 +38,12 @@ package struct MemoryPlan: Sendable {
 
     // MARK: The whole process
 
-    /// Above this, large clusters stop growing, whatever the machines estimate: 85 % with full states, and up to 91 %.
+    /// Returns the resident memory of the process above which large clusters stop growing, regardless of the state
+    /// machines' estimates.
+    ///
+    /// The threshold is 85% of the limit when the state machines are at their limit, and rises to 91% as they shrink.
     /// Deleted data can leave gaps in the heap that stay resident, and only new data reuses these gaps.
     func resident(withStates bytes: Int) -> Int { limit / 100 * 85 + max(0, states - bytes) / 8 }
-    /// Above this, all clusters stop growing.
+    /// The resident memory of the process above which even small clusters stop growing.
     var residentWithReserve: Int { limit / 100 * 93 }
 }

@@ -1,13 +1,14 @@
 import FlotillaConsensus
 
-/// The servers that are halted because their states did not fit, and about how much each needs.
+/// The members that are halted because their state did not fit into memory, with an estimate of the memory that each
+/// member needs.
 struct MemoryWaiters {
-    /// The least time between two attempts of a server.
+    /// The minimum time between a member's halt and the next attempt to restart the member.
     private static let pause = Duration.seconds(5)
 
     private var waiting: [(slot: Int, bytes: Int, since: Instant)] = []
 
-    /// What the smallest one needs; 0 if none waits.
+    /// The memory that the smallest halted member needs, or 0 if no member is halted.
     var leastBytes: Int { waiting.lazy.map(\.bytes).min() ?? 0 }
 
     func contains(_ slot: Int) -> Bool { waiting.contains { $0.slot == slot } }
@@ -18,7 +19,7 @@ struct MemoryWaiters {
 
     mutating func remove(_ slot: Int) { waiting.removeAll { $0.slot == slot } }
 
-    /// The slot of the smallest one that fits now.
+    /// Returns the slot of the smallest halted member that fits into `free` bytes and has waited at least `pause`.
     func next(within free: Int, at now: Instant) -> Int? {
         waiting.filter { $0.bytes <= free && now - $0.since >= Self.pause }.min { $0.bytes < $1.bytes }?.slot
     }

@@ -12,7 +12,8 @@ struct NodeCapacity {
     var spaceFailures = SpaceFailures()
     var nextStarvationReport = Instant(nanoseconds: 0)
     var reservations: Reservations
-    /// `nil` without a memory limit.
+    /// Limits the memory of state machines that are being restored from snapshots. `nil` if the node has no memory
+    /// limit.
     let restores: RestoreBudget?
 
     init(_ configuration: KernelConfiguration) {

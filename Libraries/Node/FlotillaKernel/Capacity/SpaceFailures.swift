@@ -1,11 +1,13 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Finds the servers whose storage jobs keep failing for lack of disk space.
+/// Detects members whose storage jobs repeatedly fail for lack of disk space.
 struct SpaceFailures {
-    /// Other jobs may free disk space within this time.
+    /// How long a member's jobs must keep failing before the failure is considered persistent. Other jobs may free disk
+    /// space within this time.
     private static let patience = Duration.seconds(20)
-    /// A failed job is retried after a second, but a large job takes time to fail again.
+    /// How long a failure is remembered. A failed job is retried after a second, but a large job can run much longer
+    /// before it fails again.
     private static let lifetime = Duration.seconds(30)
 
     private var failures: [ServerUID: (first: Instant, last: Instant)] = [:]

@@ -1,9 +1,10 @@
-/// The memory of the states on a node, by the slots of their servers.
+/// Records the memory used by each state machine on a node, indexed by the member's slot.
 ///
-/// A restart restores each state from its snapshot, and repeats all its sizes since then. Servers don't do that in step. So a
-/// restart may need the sum of the *peaks* since their snapshots.
+/// After a restart, each member restores its snapshot and replays its log, so its state passes through every size that
+/// it has had since the snapshot. Members replay independently, so a restart may need the sum of their *peak* sizes
+/// since their snapshots.
 struct StateLedger {
-    /// What a server takes beside its state.
+    /// The memory that a member uses in addition to its state machine.
     static let serverBytes = 8 << 10
 
     private struct Row {
@@ -17,7 +18,8 @@ struct StateLedger {
     private var rows: [Row?] = []
     private(set) var bytes = 0
     private(set) var peakBytes = 0
-    /// The part of `bytes` that machines can drop, and how many machines have any.
+    /// The part of `bytes` that is history, which state machines can drop. `historyHolders` counts the state machines
+    /// that have history.
     private(set) var historyBytes = 0
     private var historyHolders = 0
 
@@ -29,20 +31,21 @@ struct StateLedger {
 
     var dataBytes: Int { bytes - historyBytes }
 
-    /// Half of the average history. Those with more have most of it.
+    /// Half of the average history size. The state machines with more history than this value hold most of the total
+    /// history.
     var largeHistory: Int { max(1, historyBytes / max(1, historyHolders) / 2) }
 
     func hasHistory(above bytes: Int) -> Bool { historyBytes > bytes && rows.contains { $0?.history ?? 0 > bytes } }
 
     var largestSnapshot: Int { rows.reduce(0) { max($0, $1?.snapshot ?? 0) } }
 
-    /// The slots whose snapshots would lower `peakBytes` most.
+    /// The slots of the members for which a new snapshot would reduce `peakBytes` the most.
     var mostShrunk: [Int] {
         let shrunk = rows.indices.filter { row($0).peak > row($0).bytes }
         return shrunk.filter { row($0).peak - row($0).bytes >= (peakBytes - bytes) / shrunk.count }
     }
 
-    /// Whether a state has lost a quarter since its snapshot.
+    /// Returns whether a state machine is more than a quarter smaller than its peak size since the last snapshot.
     func hasShrunk(_ slot: Int) -> Bool { row(slot).bytes < row(slot).peak / 4 * 3 }
 
     mutating func note(bytes: Int, history: Int, of slot: Int) {

@@ -3,14 +3,16 @@ import FlotillaWire
 import HeapModule
 import NIOCore
 
-/// The state machine that knows which clusters have which names. It knows no members, so moves never change it.
+/// The state machine that maps cluster names to cluster IDs. It stores no membership, so moving a member never changes
+/// the catalogue.
 package struct Catalogue: StateMachine {
     package static var registryName: String { "flotilla/catalogue" }
 
-    /// A cluster has one registration without a claimant, or one for each claimant.
+    /// The registrations for each name. An established cluster has one registration without a claimant. A cluster that
+    /// is still starting has one registration for each node that has claimed the name.
     private var rows: [ClusterName: [Registration]] = [:]
     private var names: [ClusterID: ClusterName] = [:]
-    /// The last batch of each node.
+    /// The stamp of the last applied batch from each node, used to ignore duplicate and delayed batches.
     private var stamps: [NodeID: CatalogueBatch.Stamp] = [:]
 
     init() {}
@@ -23,7 +25,8 @@ package struct Catalogue: StateMachine {
 
     var nameCount: Int { rows.count }
 
-    /// The next names in order, each with one of its clusters. A heap saves sorting all names for each page.
+    /// Returns up to `count` names that follow `last` in sorted order, each with one of its clusters. Uses a heap to
+    /// avoid sorting all names for each page.
     func page(after last: ClusterName?, of count: Int = Limits.clustersPerPage) -> ClusterPage {
         var rest = Heap(rows.keys.filter { name in last.map { name > $0 } ?? true })
         let clusters = (0..<count).compactMap { _ in rest.popMin().flatMap { rows[$0]?.first } }.map {
@@ -32,12 +35,13 @@ package struct Catalogue: StateMachine {
         return ClusterPage(clusters: clusters, more: !rest.isEmpty)
     }
 
-    /// In order of their names.
+    /// All registrations, sorted by cluster name.
     var registrations: [Registration] { rows.sorted { $0.key < $1.key }.flatMap(\.value) }
 
     func hasApplied(_ batch: CatalogueBatch) -> Bool { stamps[batch.node] == batch.stamp }
 
-    /// Whether a change repeats what the catalogue has. Nodes send all they know after each start.
+    /// Returns whether applying `change` would have no effect. Redundant changes are common, because a node resends all
+    /// of its registrations and deletions after each restart.
     func isNeedless(_ change: CatalogueBatch.Change) -> Bool {
         switch change {
         case .claim: false
@@ -83,14 +87,15 @@ package struct Catalogue: StateMachine {
         if !rest.contains(where: { $0.cluster == cluster }) { names[cluster] = nil }
     }
 
-    /// Only the kernel reads the state, and it needs no query for that.
+    /// Does nothing. The catalogue needs no queries, because only the kernel reads the state, and does so directly.
     package func answer(_ query: Nothing, at context: QueryContext) -> Nothing { Nothing() }
 
     // MARK: Snapshots
 
     package var estimatedLiveBytes: Int? { 64 * names.count + 40 * stamps.count }
 
-    /// Each piece is a batch: one without changes for each node's stamp, and then the registrations.
+    /// Encodes the state as a sequence of batches: one empty batch for each node's stamp, followed by batches that add
+    /// the registrations.
     package func snapshot() -> StateSnapshot? {
         StateSnapshot(from: nil as ArraySlice<CatalogueBatch>?) { [self] rest in
             if rest == nil { rest = pieces[...] }

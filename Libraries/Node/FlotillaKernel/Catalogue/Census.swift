@@ -1,25 +1,28 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// A census as its coordinator runs it. It collects the names that all nodes know, and starts a new catalogue with them.
+/// The coordinator's state during a census. A census collects the cluster names from all nodes, and creates a new
+/// catalogue that contains these names.
 struct Census {
     enum Progress: Equatable {
         case waiting(for: [NodeID])
         case found([Registration])
-        /// The names are in the new catalogue's log through this entry.
+        /// The collected names have been appended to the new catalogue's log, up to and including the entry at index
+        /// `through`.
         case seeded(through: LogIndex, term: Term, names: Int)
     }
 
     let ballot: Ballot
-    /// The census fails if either of these changes.
+    /// The nodes that must take part. The census fails if this list or `fleets` changes.
     let electorate: [NodeID]
     let fleets: [FleetID]
     private(set) var progress: Progress
     private(set) var lastProgress: Instant
-    /// The next page of each node that has more.
+    /// The number of the page expected next from each node that has not sent its last page.
     private var nextPages: [NodeID: UInt32]
     private var hosted: Set<Registration> = []
-    /// The latest copy of each earlier catalogue. An older copy would bring released names back.
+    /// The most up-to-date copy of each earlier catalogue. Older copies are ignored, because they would restore names
+    /// that have been released.
     private var copies: [ClusterID: (end: (Term, LogIndex), rows: Set<Registration>)] = [:]
 
     init(_ ballot: Ballot, electorate: [NodeID], fleets: [FleetID], now: Instant) {
@@ -31,7 +34,9 @@ struct Census {
         nextPages = Dictionary(electorate.map { ($0, 0) }, uniquingKeysWith: max)
     }
 
-    /// - Returns: the page to ask the node for next, if any.
+    /// Adds a page of registrations from `node` to the census. Ignores a page that is out of sequence.
+    ///
+    /// - Returns: the number of the page to request from the node next, or `nil` if no request is needed.
     mutating func receive(_ page: CensusPage, from node: NodeID, at now: Instant) -> UInt32? {
         guard nextPages[node] == page.number else { return nil }
         nextPages[node] = page.isLast ? nil : page.number &+ 1
@@ -60,7 +65,8 @@ struct Census {
     }
 }
 
-/// A node's part in a census. Its names are taken once, after its promise is on disk, and then sent page by page.
+/// A node's response to a census, which collects the cluster names from all nodes. The node captures its names once,
+/// after its promise of the census's ballot is durable, and then sends them page by page.
 struct CensusAnswer {
     let ballot: Ballot
     let coordinator: NodeID
@@ -73,7 +79,9 @@ struct CensusAnswer {
 
     var isTaken: Bool { !pages.isEmpty }
 
-    /// - Parameter parts: each is split into as many pages as it needs.
+    /// Stores the node's registrations as numbered pages, and marks the last page.
+    ///
+    /// - Parameter parts: the lists of registrations. Each list is split into as many pages as it needs.
     mutating func addPages(_ parts: [CensusPage]) {
         for part in parts {
             for rows in part.rows.isEmpty ? [[]] : part.rows.pages(of: Limits.clustersPerPage) {

@@ -6,16 +6,18 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The servers of the catalogue on this node. They are ordinary servers, which clients neither see nor reach.
+/// Manages this node's members of the catalogue. They are ordinary Raft members, except that clients can neither list
+/// nor address them.
 extension Kernel {
-    /// This node's server of the catalogue in force.
+    /// This node's member of the current catalogue, or `nil` if the node hosts none.
     package var catalogueServer: HostedServer? { rosterBook.summary.catalogue.flatMap { servers[$0] } }
 
     func refusalOfCatalogue(_ place: RequestPlace) -> FlotillaError? {
         cluster(of: place)?.isCatalogue == true ? FlotillaError(.refused, "only nodes use the catalogue of names") : nil
     }
 
-    /// Commits a node's changes, and then answers its questions from a consistent state.
+    /// On the catalogue's leader, commits the changes that a node has sent, and then looks up `names` with a
+    /// linearizable read. Replies with `nil` if this node cannot serve the request.
     func serve(_ batch: CatalogueBatch, lookingUp names: [ClusterName], in catalogue: ClusterID) {
         guard let server = catalogueServer, server.clusterID == catalogue, mayAppend(server), server.core.readyToServe,
             !server.cannotServe, let state = server.catalogue, batch.changes.isEmpty || !isFull
@@ -30,7 +32,7 @@ extension Kernel {
         var ticket = WaitingReads.Ticket(link: .none, body: ByteBuffer(), deadline: now + configuration.readPatience)
         ticket.isForLeader = true
         ticket.after = AppliedEntry(index: server.core.lastIndex)
-        // Only this kernel calls the closure, so it is alive then.
+        // Capturing `self` as `unowned` is safe, because only this kernel calls the closure.
         ticket.look = { [unowned self] result in
             guard case .success(let found) = result, let state = (found.machine as? MachineHost<Catalogue>)?.state,
                 batch.changes.isEmpty || state.hasApplied(batch)
@@ -47,7 +49,8 @@ extension Kernel {
         appendMachineCommand(command, .none, for: server)
     }
 
-    /// Deletes the servers of earlier catalogues, and lost or removed ones. They are kept while a census may need them.
+    /// Deletes local members of earlier catalogues, and catalogue members that are lost or removed. Waits until the
+    /// current catalogue has a leader, because a census may need the old members to rebuild the catalogue.
     func tidyCatalogues() {
         guard let current = rosterBook.summary.catalogue, registrar.target?.catalogue == current, rosterBook.isSaved
         else { return }
@@ -59,7 +62,8 @@ extension Kernel {
         }
     }
 
-    /// The state of the catalogue, if this node leads it and has applied all that earlier leaders have committed.
+    /// The state of the catalogue if this node's member is the leader and has applied all entries of earlier terms, or
+    /// otherwise `nil`.
     private var ledCatalogue: Catalogue? {
         catalogueServer.flatMap { $0.core.readyToServe && $0.appliedTerm == $0.core.term ? $0.catalogue : nil }
     }
@@ -72,7 +76,7 @@ extension Kernel {
             ?? .error(FlotillaError(.notLeader, "node \(identity.name) is not the leader of the catalogue of names"))
     }
 
-    /// What overviews show of the catalogue.
+    /// The metrics about the catalogue that are included in the node's overview.
     var catalogueValues: [NamedValue] {
         let server = catalogueServer.flatMap { $0.core.isRemoved ? nil : $0 }
         let isSound = server.map {
@@ -88,7 +92,7 @@ extension Kernel {
 }
 
 extension HostedServer {
-    /// The state of a catalogue's server; `nil` for any other.
+    /// The catalogue's state if this member belongs to the catalogue, or otherwise `nil`.
     package var catalogue: Catalogue? { (machine as? MachineHost<Catalogue>)?.state }
 }
 

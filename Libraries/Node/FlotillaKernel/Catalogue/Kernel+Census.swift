@@ -5,10 +5,13 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The coordinator of a census. One census founds a fleet, joins the catalogues of fleets that have met, or replaces a catalogue
-/// that has lost its majority. Every node that may have servers must take part, so it misses no name.
+/// Coordinates a census, which collects the cluster names from all nodes and creates a new catalogue from them.
+///
+/// A census runs to create a fleet's first catalogue, to merge the catalogues of two fleets that have connected, or to
+/// replace a catalogue that has lost its majority. Every node that may host members must take part, so that no name is
+/// missed.
 extension Kernel {
-    /// How long a census may make no progress.
+    /// How long a census may make no progress before it fails.
     private static let patience = Duration.seconds(30)
 
     func checkCensus() {
@@ -17,7 +20,8 @@ extension Kernel {
         guard configuration.keepsCatalogue, rosterBook.summary.electorate.first == identity.id,
             let reason = reasonForCensus
         else { return }
-        // A catalogue gets the time for an election once all its nodes are back.
+        // Postpone the census while some node cannot take part. When all nodes are available again, an existing
+        // catalogue gets time to elect a leader before a census replaces it.
         guard obstacleToCensus == nil else {
             return nextCensus = now + (rosterBook.summary.catalogue == nil ? .zero : cataloguePatience * 2)
         }
@@ -38,14 +42,15 @@ extension Kernel {
             return registrar.timeWithoutLeader(at: now) >= cataloguePatience * 3 ? "the catalogue has no leader" : nil
         }
         if founding.usesCatalogue { return "two fleets have met, or the last census was interrupted" }
-        // A lone private store founds nothing, so that it can join another fleet while a node of that is down.
+        // A single node that hosts only a private store does not create a catalogue. The node can then still join
+        // another fleet while a node of that fleet is down.
         let isInUse =
             rosterBook.summary.electorate.count > 1
             ? roster.nodes.contains(where: \.isUsed) : servers.contains { $0.core.configuration.intent != nil }
         return isInUse ? "the fleet has no catalogue yet" : nil
     }
 
-    /// Why not all nodes can take part in a census now.
+    /// The reason why some node cannot take part in a census now, or `nil` if all nodes can.
     var obstacleToCensus: String? {
         let rows = rosterBook.summary.electorate.compactMap { roster[$0] }
         let silent = rows.filter { !deadNodeDetector.isUp($0.id) }
@@ -88,7 +93,8 @@ extension Kernel {
             guard let server, server.core.role == .leader, server.core.term == term else {
                 return fail(census, "the new catalogue has lost its leader")
             }
-            // The earlier copies are deleted next, so all members must have the names.
+            // Wait until every member of the new catalogue has stored the names, because the earlier catalogues are
+            // deleted after the census finishes.
             guard server.core.durableIndex >= index, server.core.peerOverview.allSatisfy({ $0.match >= index }) else {
                 return
             }
@@ -135,7 +141,8 @@ extension Kernel {
 
     private func finish(_ finished: Census, names: Int) {
         census = nil
-        // The founder's identity was drawn at random. If it crashes and founds again, the fleet gets the same one.
+        // Use this node's random ID as the fleet ID, so that the fleet gets the same ID if the node crashes and repeats
+        // the census.
         adopt(FleetID(high: identity.id.high, low: identity.id.low))
         updateOwnRow { row in
             row.facts.finished = finished.ballot
@@ -148,7 +155,8 @@ extension Kernel {
         census = nil
         nextCensus = now + cataloguePatience
         output.healing.append(.censusFailed(failed.ballot, reason: reason))
-        // This catalogue was never in force, so it has no name of its own.
+        // Delete the new catalogue. It never became the current catalogue, so it contains no name that is not stored
+        // elsewhere.
         guard let server = servers[failed.ballot.catalogue] else { return }
         delete(server)
         for peer in server.creation.initial.members.compactMap({ peersByID[$0.nodeID] }) {

@@ -5,8 +5,10 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A node's part in a census. It promises the ballot, and from then on it believes no earlier catalogue. So each name that it
-/// was granted belongs to a server that it reports.
+/// Responds to a census, which collects the cluster names from all nodes to create a new catalogue.
+///
+/// The node first promises the census's ballot, and from then on ignores replies from earlier catalogues. Every name
+/// that an earlier catalogue granted to this node therefore belongs to a member that the node reports.
 extension Kernel {
     func participate(in ballot: Ballot, of electorate: UInt64, page: UInt32, for coordinator: NodeID) {
         guard ballot >= rosterBook.summary.latest, electorate == rosterBook.summary.electorateHash,
@@ -17,7 +19,8 @@ extension Kernel {
         censusAnswer = CensusAnswer(ballot, to: coordinator)
     }
 
-    /// Sends the first page once the promise is on disk, and the copies of earlier catalogues are read.
+    /// Sends the first page of names to the census coordinator, once this node's promise is durable and its members of
+    /// earlier catalogues have applied their committed entries.
     func answerCensus() {
         guard let answer = censusAnswer else { return }
         guard answer.ballot == rosterBook.summary.latest else { return censusAnswer = nil }
@@ -35,7 +38,8 @@ extension Kernel {
         if page.isLast { censusAnswer = nil }
     }
 
-    /// The names that this node's servers hold. A server that has had no leader may have been granted its name.
+    /// The registrations for the clusters of this node's members. A member that has committed nothing is reported as a
+    /// claim, because an earlier catalogue may already have granted its name.
     private var hostedRegistrations: [Registration] {
         let holders = servers.filter { !$0.core.isRemoved && $0.core.committedEnd == nil }
         let damaged = lost.values.compactMap(\.creation).sorted { $0.uid < $1.uid }
@@ -49,8 +53,8 @@ extension Kernel {
         return rows.filter { !$0.name.isCatalogue }
     }
 
-    /// The state of an earlier catalogue at the end of a server's log. Its last entries may have been committed by members that
-    /// are gone.
+    /// Returns the registrations of an earlier catalogue after applying the whole log of `server`. Entries beyond the
+    /// local commit index are included, because members that have since failed may have committed them.
     private func copy(of server: HostedServer) -> CensusPage {
         seal(server)
         var state = server.catalogue ?? Catalogue()
@@ -71,7 +75,7 @@ extension Kernel {
         var command = entry
         command.moveReaderIndex(
             forwardBy: min(command.readableBytes, EntryHeader.byteCount + CommandPrefix.shortByteCount))
-        // Its leader has read it before it appended it.
+        // Decoding is not expected to fail, because the leader decoded the batch before appending it.
         return try? CatalogueBatch(wholePiece: command)
     }
 }

@@ -2,11 +2,13 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Names that an operator frees without deleting the cluster through its leader. Silence and empty disks free no name.
+/// Releases a cluster's name when an operator removes the cluster without deleting it through its leader. Unreachable
+/// nodes and empty data directories never release a name automatically.
 extension Kernel {
-    /// An operator has deleted a server. That frees the name if it was the last one.
+    /// Releases the cluster's name if the member that an operator has just deleted was the cluster's last member.
     ///
-    /// - Parameter wasAlone: whether it was known to be the only member. Otherwise all nodes must deny having another.
+    /// - Parameter wasAlone: whether the member was known to be the only member. If not, the name is released only
+    ///   after all nodes confirm that they host no other member.
     func releaseIfLast(_ creation: ServerCreation, wasAlone: Bool) {
         guard founding.usesCatalogue else { return }
         guard !wasAlone else { return registrar.add(.init(change: .release(creation.clusterID))) }
@@ -19,13 +21,15 @@ extension Kernel {
         }
     }
 
-    /// An operator says that a cluster is gone for good.
+    /// Handles `cluster forget`, with which an operator declares that a cluster is permanently lost and releases its
+    /// name.
     func forgetCluster(_ name: ClusterName, isForced: Bool, _ ticket: RequestTicket) {
         guard founding.usesCatalogue else { return forget([], named: name, isForced: isForced, ticket) }
         askCatalogue(about: name, for: .forget(isForced: isForced, ticket), patience: ticket.deadline - now)
     }
 
-    /// The nodes are asked after the catalogue, so a cluster that is started meanwhile keeps its name.
+    /// Continues `cluster forget` by asking all nodes whether they host a member with the name. Only the `clusters`
+    /// that the catalogue returned beforehand are released, so a cluster that starts in the meantime keeps its name.
     func forget(_ clusters: [ClusterID]?, named name: ClusterName, isForced: Bool, _ ticket: RequestTicket) {
         guard let clusters else { return respond(.error(FlotillaError(.noLeader, doubt(about: name))), to: ticket) }
         askAllNodes(PeerMessage.NameQuestion(name: name), for: .forget(clusters, isForced: isForced, ticket))

@@ -3,21 +3,22 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// Why a node asks the catalogue for the clusters of a name.
+/// The reason why a node looks up a cluster name in the catalogue, which determines how the reply is handled.
 enum CataloguePurpose {
-    /// A client's search has found no holder.
+    /// A client is searching for a cluster, and no reachable node hosts a member with that name.
     case search(ClusterSearch, RequestTicket)
-    /// A server claims the name before its cluster's first election.
+    /// A member claims the name before its cluster's first election.
     case claim(GateAttempt)
-    /// An operator wants the name freed. The first question finds its clusters, and the second follows their release.
+    /// An operator has run `cluster forget`. This first lookup finds the clusters with the name, and a second lookup
+    /// (`forgotten`) confirms their release.
     case forget(isForced: Bool, RequestTicket)
     case forgotten([ClusterID], RequestTicket)
 }
 
-/// Every node is a client of the catalogue. It claims names, registers the clusters that it leads, and releases those whose
-/// deletion it has stored.
+/// Makes every node a client of the catalogue. The node claims names for new clusters, registers the clusters whose
+/// leader it hosts, and releases the names of clusters whose deletion it has stored.
 extension Kernel {
-    /// How long a question waits for a catalogue without a leader. That is enough for an election.
+    /// How long a lookup waits while the catalogue has no leader. The time is long enough for an election.
     var cataloguePatience: Duration { configuration.raft.electionTimeout * 2 }
 
     /// How many changes fit into one command, even with the longest names.
@@ -30,7 +31,8 @@ extension Kernel {
         registrar.add(.init(change: change, question: .init(name: name, purpose: purpose, deadline: now + patience)))
     }
 
-    /// Registers a leader's cluster, once for each catalogue. It may be older than that, or have started without it.
+    /// Registers the cluster of the leader `server`, once per catalogue. The registration may be missing because the
+    /// cluster is older than the catalogue, or was started without it.
     func register(_ server: HostedServer) {
         guard server.registeredEpoch != registrar.epoch, registrar.target != nil, server.core.readyToServe else {
             return
@@ -41,7 +43,7 @@ extension Kernel {
         registrar.add(.init(change: server.isRestored ? .replace(row) : .add(row)))
     }
 
-    /// Follows the catalogue's leader, and gives up questions that it does not answer.
+    /// Points the registrar at the catalogue's current leader, and fails the lookups that have timed out.
     func checkRegistrar() {
         guard founding.usesCatalogue else { return registrar.expectLeader(at: now) }
         aimRegistrar()
@@ -59,7 +61,8 @@ extension Kernel {
 
     var hasCatalogueBatch: Bool { registrar.hasBatch(deletionsEnd: deletions.nextNumber) }
 
-    /// Sends the next batch. Deletions come first, so that their names can be claimed at once.
+    /// Sends the next batch of changes and lookups to the catalogue's leader. Deletions come first in the batch, so
+    /// that their names can be claimed again immediately.
     func sendCatalogueBatch() {
         guard let target = registrar.target else { return }
         var changes: [CatalogueBatch.Change] = []
@@ -70,25 +73,30 @@ extension Kernel {
             if let change = (found?.cluster).flatMap(change(forDeleted:)) { changes.append(change) }
         }
         let (stamp, items) = registrar.beginBatch(of: catalogueBatchSize - changes.count, deletionsEnd: next)
-        // A registration must not follow the deletion of its server.
+        // Drop the registrations of clusters whose local member has been deleted, because they would undo the release
+        // of the name.
         changes += items.compactMap(\.change).filter { $0.registration.map { hasAnything(of: $0.cluster) } ?? true }
         let batch = CatalogueBatch(node: identity.id, stamp: stamp, changes: changes)
         send(.catalogueRequest(target.catalogue, batch, items.compactMap(\.question?.name)), to: target.node)
     }
 
-    /// What the catalogue must be told of a remembered deletion; `nil` if the cluster lives.
+    /// Returns the catalogue change for a deletion that this node has recorded: a release of the name, or a withdrawal
+    /// of this node's claim. Returns `nil` if the cluster still exists.
     func change(forDeleted cluster: ClusterID) -> CatalogueBatch.Change? {
         guard deletions.isGone(cluster), servers[cluster] == nil else { return nil }
         return deletions.end(of: cluster) == nil ? .withdraw(cluster) : .release(cluster)
     }
 
     func receiveFromCatalogue(_ rows: [[ClusterID]]?, for stamp: CatalogueBatch.Stamp) {
-        // A node that has promised a census no longer believes the old catalogue.
+        // Update the target first. If this node has promised a census in the meantime, it must ignore the reply of the
+        // old catalogue.
         aimRegistrar()
         for (question, clusters) in registrar.receive(rows, for: stamp) { answer(question, clusters) }
     }
 
-    /// - Parameter clusters: `nil` if the catalogue has not answered.
+    /// Continues the operation that was waiting for a name lookup in the catalogue.
+    ///
+    /// - Parameter clusters: the clusters that have the name, or `nil` if the catalogue did not respond.
     private func answer(_ question: Registrar<CataloguePurpose>.Question, _ clusters: [ClusterID]?) {
         let name = question.name
         switch question.purpose {
@@ -116,7 +124,7 @@ extension Kernel {
             """)
     }
 
-    /// Why no cluster is created while the catalogue does not answer.
+    /// Returns the error message that explains why a name cannot be checked while the catalogue is unavailable.
     func doubt(about name: ClusterName) -> String {
         let cause =
             registrar.target == nil

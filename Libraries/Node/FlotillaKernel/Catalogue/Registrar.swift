@@ -2,18 +2,20 @@ import DequeModule
 import FlotillaConsensus
 import FlotillaWire
 
-/// Sends a node's changes and questions to the catalogue: one batch at a time, in order, and again until it is answered.
+/// Queues a node's changes and name lookups for the catalogue. Batches are sent in order, one at a time, and each batch
+/// is retried until the catalogue replies.
 struct Registrar<Purpose> {
-    /// The leader of the catalogue. A batch is sent again when any of this changes.
+    /// Identifies the catalogue's leader and the connection to it. The outstanding batch is resent when any field
+    /// changes.
     struct Target: Equatable {
         var catalogue: ClusterID
         var node: NodeID
         var term: Term
-        /// Counts the connections to the node.
+        /// The number of connections made to the leader's node so far, which changes on each reconnection.
         var connection: UInt64 = 0
     }
 
-    /// Asks which clusters have a name.
+    /// A lookup of the clusters that have a given name.
     struct Question {
         var name: ClusterName
         var purpose: Purpose
@@ -22,22 +24,23 @@ struct Registrar<Purpose> {
 
     struct Item {
         var change: CatalogueBatch.Change?
-        /// A change with a question is dropped when that expires. Any other is kept until it is committed.
+        /// An optional name lookup. If the lookup times out, the item's change is dropped too. A change without a
+        /// lookup is retried until it is committed.
         var question: Question?
     }
 
     private struct Flight {
         var stamp: CatalogueBatch.Stamp
         var items: [Item]
-        /// The positions of the items whose names were sent.
+        /// The indexes in `items` of the items whose names were sent for lookup.
         var asked: [Int]
         var deletionsEnd: UInt64
     }
 
     private(set) var target: Target?
-    /// The catalogue knows this node's deletions with lower numbers.
+    /// The sequence number of the first local deletion that the catalogue has not acknowledged.
     private(set) var nextDeletion: UInt64 = 0
-    /// Rises with each new catalogue, which must be told everything again.
+    /// Incremented for each new catalogue, to which the node must resend all registrations and deletions.
     private(set) var epoch = 1
     private var catalogue: ClusterID?
     private var lastLed: Instant
@@ -56,10 +59,10 @@ struct Registrar<Purpose> {
         return stamp
     }
 
-    /// How long no leader has been known.
+    /// Returns how long no leader of the catalogue has been known, or zero if a leader is known.
     func timeWithoutLeader(at now: Instant) -> Duration { target == nil ? now - lastLed : .zero }
 
-    /// Takes the current leader, and ends the pause after a refusal.
+    /// Sets the catalogue leader to which batches are sent, and resumes sending if a rejected batch had paused it.
     mutating func aim(at next: Target?, now: Instant) {
         isPaused = false
         if target != nil { lastLed = now }
@@ -72,25 +75,28 @@ struct Registrar<Purpose> {
         epoch += 1
     }
 
-    /// Lets questions wait anew for a leader.
+    /// Resets `timeWithoutLeader(at:)` to zero, so that lookups again wait the full time for a catalogue leader.
     mutating func expectLeader(at now: Instant) { lastLed = now }
 
     mutating func add(_ item: Item) { queue.append(item) }
 
-    /// Takes over the change of a deletion that the node has to forget. At most 10,000 wait; `cluster forget` frees the
-    /// names of further ones.
+    /// Queues the change for a deletion record that the node must discard before the catalogue has acknowledged it. The
+    /// change is dropped if 10,000 items are queued, and the name must then be released with `cluster forget`.
     mutating func inherit(_ change: CatalogueBatch.Change) {
         if queue.count < 10_000 { queue.append(Item(change: change)) }
     }
 
-    /// - Parameter deletionsEnd: the number that the node's next deletion gets.
+    /// Returns whether a batch can be sent now: there is something to send, the leader is known, and no batch is
+    /// outstanding.
+    ///
+    /// - Parameter deletionsEnd: the sequence number that the node's next deletion will get.
     func hasBatch(deletionsEnd: UInt64) -> Bool {
         (!queue.isEmpty || nextDeletion < deletionsEnd) && target != nil && flight == nil && !isPaused
     }
 
-    /// Takes the next items.
+    /// Removes up to `count` items from the queue, and records them as the outstanding batch.
     ///
-    /// - Parameter deletionsEnd: the caller adds the deletions before this number to the batch.
+    /// - Parameter deletionsEnd: the caller adds the deletions with lower sequence numbers to the batch.
     mutating func beginBatch(of count: Int, deletionsEnd: UInt64) -> (stamp: CatalogueBatch.Stamp, items: [Item]) {
         let items = Array(queue.prefix(count))
         queue.removeFirst(items.count)
@@ -99,7 +105,8 @@ struct Registrar<Purpose> {
         return (stamp, items)
     }
 
-    /// Takes the catalogue's reply, and returns the questions that it answers.
+    /// Handles the catalogue's reply to the outstanding batch, and returns each lookup with its result. If the
+    /// catalogue rejected the batch, the batch is requeued and sending pauses.
     mutating func receive(_ rows: [[ClusterID]]?, for stamp: CatalogueBatch.Stamp) -> [(Question, [ClusterID])] {
         guard let sent = flight, sent.stamp == stamp else { return [] }
         guard let rows, rows.count == sent.asked.count else {
@@ -112,7 +119,8 @@ struct Registrar<Purpose> {
         return zip(sent.asked, rows).compactMap { position, row in sent.items[position].question.map { ($0, row) } }
     }
 
-    /// Takes the questions whose time is over; all of them if no leader has been known for `patience`.
+    /// Removes and returns the lookups whose deadline has passed, or all lookups if no catalogue leader has been known
+    /// for `patience`.
     mutating func removeExpired(at now: Instant, patience: Duration) -> [Question] {
         let isHopeless = timeWithoutLeader(at: now) >= patience
         func isOver(_ item: Item) -> Bool { item.question.map { isHopeless || $0.deadline <= now } ?? false }

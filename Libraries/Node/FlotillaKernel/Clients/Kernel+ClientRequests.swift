@@ -13,7 +13,7 @@ extension Kernel {
             start(withOwnIdentity(request, from: link), ticket: ticket)
         case .listClusters(let name):
             list(for: ticket(correlation, on: link)) { .clusters($0.clusters(after: name)) }
-        // Clients also send this to see whether a connection works, so it never waits.
+        // Respond without queueing, because clients also use this request to check whether a connection works.
         case .listNodes(let name): respond(.nodes(nodes(after: name)), to: link, correlation: correlation)
         case .members(let uid):
             withServer(uid, link, correlation) { respond(members(of: $0), to: link, correlation: correlation) }
@@ -86,13 +86,14 @@ extension Kernel {
         }
     }
 
-    /// Answers a request whose cost grows with the number of servers or nodes.
+    /// Responds to a request whose cost grows with the number of members or nodes. The request is queued if the event
+    /// loop is busy.
     func list(for ticket: RequestTicket, _ response: @escaping (Kernel) -> ClientResponse) {
         serve(ticket, by: nil) { $0.respond(response($0), to: ticket) }
     }
 
     func ticket(_ correlation: UInt64, on link: Link, timeout: UInt32 = .max) -> RequestTicket {
-        // A request waits for a minute at most. A client that wants to wait longer asks again.
+        // Cap the timeout at one minute. A client that wants to wait longer repeats the request.
         RequestTicket(link: link.id, correlation: correlation, deadline: now + .milliseconds(Int(min(timeout, 60_000))))
     }
 
@@ -106,7 +107,7 @@ extension Kernel {
         body(server)
     }
 
-    /// Answers requests whose time has run out, and goes on with membership changes that wait.
+    /// Fails the waiting requests whose timeout has expired, and retries the queued membership changes.
     func checkWaitingRequests() {
         for server in trackedServers where !server.isDeleted {
             let untransferred = FlotillaError(.timeout, "the leadership transfer has not finished in time")

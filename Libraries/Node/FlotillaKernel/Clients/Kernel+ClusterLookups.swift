@@ -2,14 +2,15 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Requests that ask where clusters are, and which nodes and members there are.
+/// Serves the requests that locate a cluster's leader, and that list clusters, nodes and members.
 extension Kernel {
     func locate(_ name: ClusterName, waits: Bool, _ ticket: RequestTicket) {
         guard let server = servers[name] else {
             let error = FlotillaError(.unknownCluster, "node \(identity.name) has no member of cluster \(name)")
             return respond(.error(error), to: ticket)
         }
-        // A removed member may never learn who leads. Its client can ask the members that it knows.
+        // Don't wait for a leader on a removed member, which may never learn of one. The client can ask the other
+        // members listed in the response instead.
         if waits, !server.core.isRemoved, knownLeader(of: server) == nil, !server.locateWaiters.isFull {
             server.locateWaiters.add(ticket, for: ())
             trackTimeouts(of: server)
@@ -21,7 +22,8 @@ extension Kernel {
     func answerLocate(_ ticket: RequestTicket, about server: HostedServer) {
         let leads = knownLeader(of: server) != nil
         var configuration = withCurrentAddresses(server.core.configuration)
-        // A removed server may never get the configuration without it. On the wire there must be some member.
+        // Omit a removed member from the response, because it may never receive the configuration that excludes it.
+        // Keep it if it is the only member, because the wire format requires at least one.
         let others = configuration.members.filter { $0.uid != server.uid }
         if server.core.isRemoved, !others.isEmpty { configuration.members = others }
         var located = Located(
@@ -32,7 +34,8 @@ extension Kernel {
         respond(.located(located), to: ticket)
     }
 
-    /// The leader, if its node is up as far as this one knows: a client that is sent to a dead node only comes back.
+    /// Returns the leader of the member's cluster, or `nil` if no leader is known or the leader's node is down.
+    /// Redirecting a client to a node that is down would only waste a retry.
     func knownLeader(of server: HostedServer) -> ServerID? {
         guard let leader = server.core.leader else { return nil }
         if leader != server.uid {
@@ -41,7 +44,8 @@ extension Kernel {
         return server.name(of: leader)
     }
 
-    /// The members, with addresses to which their nodes may have moved since the configuration was made.
+    /// Returns `configuration` with each member's address replaced by the current address of its node, which may have
+    /// changed since the configuration was written.
     private func withCurrentAddresses(_ configuration: ClusterConfiguration) -> ClusterConfiguration {
         var current = configuration
         for position in current.members.indices {
@@ -66,13 +70,14 @@ extension Kernel {
         return ClusterPage(clusters: page, more: names.count > page.count)
     }
 
-    /// The nodes that this one knows, including itself, each name once.
+    /// Returns one page of the nodes that this node knows, including itself. Each node name appears once.
     func nodes(after name: NodeName?) -> NodePage {
         let known = Dictionary(grouping: peers.filter(isInFleet), by: \.name)
         let names = Set(known.keys).union([identity.name]).sorted().drop { name != nil && $0 <= (name ?? $0) }
         let page = names.prefix(Limits.nodesPerPage).compactMap { name -> NodePage.Node? in
             guard name != identity.name else { return NodePage.Node(name: name, address: identity.address) }
-            // If none was heard since the start, any of them may be the current one.
+            // Several data directories may have had this name. Prefer the directory that was heard from most recently,
+            // and use any of them if none was heard from since this node started.
             let peer = known[name].flatMap { lastHeard(of: $0) ?? $0.last }
             return peer.map { NodePage.Node(name: name, address: $0.addressForClients) }
         }

@@ -2,13 +2,14 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// Leadership transfers that clients ask for.
+/// Handles client requests to transfer leadership.
 extension Kernel {
     func transfer(_ server: HostedServer, to node: NodeName, _ ticket: RequestTicket) {
         guard server.core.role == .leader else { return respond(.error(notLeader(server)), to: ticket) }
         guard let member = server.core.configuration.members.first(where: { $0.id.node == node }) else {
             let error = FlotillaError(.unknownMember, "\(server.creation.clusterName) has no member on \(node)")
-            // A newer leader may have added it.
+            // Confirm leadership with a majority before returning the error, because a newer leader may have added the
+            // member.
             return respondOnceConfirmed(server, to: ticket.link, correlation: ticket.correlation, needsMachine: false) {
                 _ in
                 .error(error)
@@ -23,7 +24,8 @@ extension Kernel {
             return respond(
                 .error(FlotillaError(.transferring, "another leadership transfer is in progress")), to: ticket)
         }
-        // A drain chooses no leader: it only wants this node to lead nothing.
+        // Record that an operator chose the target, so that leader balancing does not undo the transfer. Skip this for
+        // a drain, whose only goal is to move leadership off this node.
         if member.uid == server.uid {
             choose(server, for: server.core.term)
         } else if willingness != .drained {
@@ -38,12 +40,13 @@ extension Kernel {
     ) -> ClientResponse {
         switch outcome {
         case .completed(by: target): .done
-        // Another member was elected meanwhile. The client can ask that one.
+        // A member other than the target was elected. Redirect the client to the new leader.
         case .completed: .error(notLeader(server))
-        // It was deposed while the target was catching up.
+        // This member lost leadership while the target was catching up.
         case .timedOut where server.core.role != .leader, .notUpToDate where server.core.role != .leader:
             .error(notLeader(server))
-        // On a full link the request to take over may still be on its way.
+        // The transfer may still succeed, because the message that tells the target to take over may be delayed on a
+        // congested connection.
         case .timedOut:
             .error(
                 FlotillaError(

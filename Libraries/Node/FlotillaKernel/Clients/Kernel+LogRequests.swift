@@ -5,11 +5,12 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Requests that read or await log entries.
+/// Serves the requests that read a log entry, or wait until a log entry is applied.
 extension Kernel {
     // MARK: Awaiting entries
 
-    /// Answers a request once the server has applied an entry.
+    /// Responds to a request once `server` has applied `entry`, or with an error if the member has halted before that
+    /// entry.
     func awaitApplied(_ entry: AppliedEntry, by server: HostedServer, _ ticket: RequestTicket) {
         if let failure = server.failure, server.applied < entry.index {
             return respond(.error(halted(server, failure)), to: ticket)
@@ -22,7 +23,7 @@ extension Kernel {
         trackTimeouts(of: server)
     }
 
-    /// Answers the requests whose entry is applied.
+    /// Responds to the waiting requests whose entry has now been applied.
     func answerApplyWaiters(of server: HostedServer) {
         for (ticket, entry) in server.applyWaiters.removePrefix(while: { $0.index <= server.applied }) {
             answerApplied(entry, by: server, ticket)
@@ -34,12 +35,15 @@ extension Kernel {
         respond(error.map { .error($0) } ?? .done, to: ticket)
     }
 
-    /// Why an applied entry is not the one that is meant; `nil` if it is, or if that is not known any more.
+    /// Returns an `overwritten` error if the entry that was applied at `entry.index` is known to have a different term
+    /// than `entry.term`. Returns `nil` if the terms match, or if a mismatch cannot be proved because the entry was
+    /// compacted.
     func contradiction(of entry: AppliedEntry, in server: HostedServer) -> FlotillaError? {
         guard entry.term > .zero else { return nil }
         let terms = server.core.logTerms
         let isCut = terms.term(at: entry.index) == nil
-        // Terms never fall, so no entry that was compacted has a later term than the last of them.
+        // Terms never decrease along the log, so the term of the last compacted entry is an upper bound for all
+        // compacted entries.
         let term = terms.term(at: entry.index) ?? terms.baseTerm
         guard isCut ? term < entry.term : term != entry.term else { return nil }
         return FlotillaError(
@@ -48,8 +52,10 @@ extension Kernel {
                 + "\(entry.term)")
     }
 
-    /// Why it is not known whether a compacted entry is the one that is meant. It is if the last compacted entry has
-    /// the same term: the leader of that term has written all of the term's entries before it.
+    /// Returns an `outcomeUnknown` error if `entry` was compacted and its term can no longer be verified.
+    ///
+    /// A compacted entry is still verified if the last compacted entry has the expected term, because the leader of
+    /// that term wrote all of the term's earlier entries.
     private func uncertainty(about entry: AppliedEntry, in server: HostedServer) -> FlotillaError? {
         let terms = server.core.logTerms
         guard entry.term > .zero, terms.term(at: entry.index) == nil, terms.baseTerm != entry.term else { return nil }
@@ -63,7 +69,7 @@ extension Kernel {
 
     // MARK: Reading entries
 
-    /// Reads an entry of a server's own log, committed or not.
+    /// Responds with the entry at `index` in the member's local log, whether or not the entry is committed.
     func readEntry(at index: LogIndex, of server: HostedServer, _ ticket: RequestTicket) {
         seal(server)
         if let entry = server.table.entry(at: index), index <= server.core.lastIndex {
@@ -78,7 +84,7 @@ extension Kernel {
 }
 
 extension LogEntry {
-    /// Decodes an entry, header and body; `nil` if the bytes are none.
+    /// Decodes an entry's header and body, or returns `nil` if `bytes` does not contain a complete entry.
     init?(_ bytes: ByteBuffer) {
         let header = bytes.withUnsafeReadableBytes { bytes in
             bytes.count < EntryHeader.byteCount

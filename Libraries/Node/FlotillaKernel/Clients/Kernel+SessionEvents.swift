@@ -3,20 +3,21 @@ import FlotillaMachine
 import FlotillaWire
 import NIOCore
 
-/// Events that servers send to client sessions unasked: messages, and replies to commands that machines append.
+/// Pushes events to client sessions: messages from state machines, and replies to the commands that state machines
+/// append.
 extension Kernel {
-    /// How many bytes may wait for a session whose client is not connected to the leader, mostly after a change of
-    /// leaders.
+    /// The maximum size of the events that are queued for a session whose client is not connected to the leader,
+    /// typically after a leader change.
     private static let waitingBytes = 64 << 10
-    /// A client that is this far behind is disconnected, so that it does not slow its cluster down.
+    /// A client with this many unsent bytes is disconnected, so that it does not slow down its cluster.
     private static let unsentBytes = 32 << 20
     /// The approximate size of a frame of events.
     private static let frameBytes = 256 << 10
 
     // MARK: Which member sends
 
-    /// Whether this server is to send a message. The leader does or, if the message is local, the voter on the
-    /// session's own node.
+    /// Returns whether `server` is responsible for sending `message`. Normally the leader sends it. A local message is
+    /// sent by the voter on the session's home node, if there is such a voter.
     func isSender(of message: Effect.Message, _ server: HostedServer) -> Bool {
         let leads = server.core.role == .leader
         guard message.isLocal, let home = server.machine.sessions.home(of: message.session.rawValue),
@@ -27,7 +28,8 @@ extension Kernel {
 
     // MARK: Sending
 
-    /// Sends the events of sessions over this connection from now on, since their client uses it.
+    /// Routes the future events of `sessions` over `link`, and sends the events that were queued while the client was
+    /// not connected.
     func attach(_ sessions: [UInt64], of server: HostedServer, to link: Link) {
         for id in sessions where server.machine.sessions.contains(id) {
             server.sessions.links[id] = link.id
@@ -35,17 +37,19 @@ extension Kernel {
             if let waiting = server.sessions.queuedEvents.removeValue(forKey: id) {
                 write(waiting, to: SessionID(id), of: server, over: link)
             }
-            // The client must know that it has missed events.
+            // Send a `deposed` event, which tells the client that it has missed events.
             if server.sessions.missed.remove(id) != nil { write([.deposed], to: SessionID(id), of: server, over: link) }
         }
     }
 
-    /// Sends events to a session, if its client can be reached. Each is sent at most once.
+    /// Sends events to a session's client, with at-most-once delivery. If the client is not connected, a leader queues
+    /// the events and a follower drops them.
     func sendEvents(_ events: [SessionEvents.Event], to session: SessionID, of server: HostedServer) {
         guard server.machine.sessions.contains(session.rawValue) else { return drop(events, of: server) }
         if let id = server.sessions.links[session.rawValue], let link = links[id] {
             guard link.unsentBytes < Self.unsentBytes else {
-                // The client must know that it misses events: it connects again, and is told of the gap.
+                // Close the connection instead of dropping events silently. The client reconnects, and thereby learns
+                // that it missed events.
                 close(link)
                 return drop(events, of: server)
             }
@@ -58,7 +62,8 @@ extension Kernel {
     private func queue(_ events: [SessionEvents.Event], for session: SessionID, of server: HostedServer) {
         guard server.core.role == .leader else {
             server.sessions.missed.insert(session.rawValue)
-            // Sessions end whose clients never come here.
+            // Prune expired sessions here, so that the set stays bounded even if their clients never connect to this
+            // member.
             if server.sessions.missed.count > server.machine.sessions.count {
                 server.sessions.missed.formIntersection(server.machine.sessions.ids)
             }
@@ -96,9 +101,9 @@ extension Kernel {
         server.counters.droppedSessionEvents += UInt64(events.count)
     }
 
-    /// Tells the clients of a server that leads no more to look for the next leader.
+    /// Tells the session clients of a former leader to look for the new leader, and forgets their connections.
     func releaseSessions(of server: HostedServer) {
-        // It has also answered keep-alives of sessions that it does not know yet.
+        // Also notify the clients that have sent keep-alives for sessions that this member has not applied yet.
         let early = server.sessions.earlyKeepAlives.mapValues(\.link)
         let clients = server.sessions.links.merging(early) { known, _ in known }
         for (id, linkID) in clients.sorted(by: { $0.key < $1.key }) {
@@ -112,7 +117,7 @@ extension Kernel {
 }
 
 extension ArraySlice {
-    /// As many elements from the front as fit into the limit together, but at least one.
+    /// Returns the longest prefix whose total size is at most `limit`, but always at least one element.
     fileprivate func prefix(ofBytes limit: Int, _ bytes: (Element) -> Int) -> ArraySlice {
         var sum = 0
         let end = firstIndex { element in

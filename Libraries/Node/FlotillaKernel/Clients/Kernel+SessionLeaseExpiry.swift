@@ -3,15 +3,17 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// A leader ends a session when its client has been silent for longer than the lease.
+/// Expires sessions on the leader when their clients have sent no keep-alive for longer than the session lease.
 extension Kernel {
-    /// The lease that a session began with, or this node's if the entry names none.
+    /// Returns the lease that was recorded when the session was opened, or this node's default lease if none was
+    /// recorded.
     func lease(of session: UInt64, in server: HostedServer) -> Duration {
         server.machine.sessions.lease(of: session) ?? configuration.sessionLease
     }
 
-    /// Extends all leases by the time for which this node stood still, since it could not hear any client. What clients
-    /// have sent meanwhile is still to be read, so no lease ends before there was time for that.
+    /// Extends all session leases by `pause`, a period during which this process was suspended and could not receive
+    /// keep-alives. Every lease also gets at least `catchUpTime` from now, so that the node can read the keep-alives
+    /// that arrived during the pause.
     func extendLeases(by pause: Duration) {
         let earliest = now + Self.catchUpTime
         for server in servers {
@@ -24,14 +26,15 @@ extension Kernel {
 
     private static let catchUpTime = Duration.seconds(1)
 
-    /// Ends the sessions whose clients were silent for longer than the lease.
+    /// Fails the requests to open a session that have timed out. On a leader, also expires the sessions whose lease has
+    /// run out.
     func checkSessions(of server: HostedServer) {
         let expired = server.sessions.waiters.removeExpired(at: now)
         respond(.error(FlotillaError(.timeout, "the session was not opened in time")), to: expired)
         let leads = server.core.role == .leader
         guard leads || !server.sessions.links.isEmpty else { return }
         let table = server.machine.sessions
-        // Followers keep connections, too.
+        // Remove the connections of expired sessions on every member, because followers track session connections too.
         if !server.sessions.links.isEmpty {
             server.sessions.removeAll(except: table.ids, through: server.applied)
         }
@@ -40,12 +43,12 @@ extension Kernel {
         server.sessions.removeAll(except: ids, through: server.applied)
         var silent: [UInt64] = []
         for id in ids where !server.sessions.ending.contains(id) {
-            // Sessions that an earlier leader has seen get a whole lease from this one.
+            // A session that this leader has not heard from yet gets a full lease starting now.
             let seen = server.sessions.lastSeen[id] ?? now
             server.sessions.lastSeen[id] = seen
             if seen + lease(of: id, in: server) <= now { silent.append(id) }
         }
-        // Those that can't end now are still silent at the next check.
+        // Ignore the result. Sessions that cannot be expired now are found again by the next check.
         _ = end(Array(silent.prefix(Limits.sessionsPerRequest)), of: server)
     }
 }

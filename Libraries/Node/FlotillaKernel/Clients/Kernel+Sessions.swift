@@ -4,12 +4,14 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Client sessions, which begin and end by entries of the log. Only the leader judges whether a client is alive, by the
-/// requests that keep its sessions.
+/// Opens, renews and closes client sessions. Sessions are opened and closed by log entries. Only the leader decides
+/// whether a client is alive, based on the client's keep-alive requests.
 extension Kernel {
     // MARK: Opening
 
-    /// - Parameter lease: in milliseconds, if the client has chosen one.
+    /// Appends the entry that opens a session. The client receives the response when the entry is applied.
+    ///
+    /// - Parameter lease: the session lease in milliseconds, or `nil` for this node's default.
     func openSession(of server: HostedServer, home: NodeName?, lease: UInt32?, for ticket: RequestTicket) {
         if let lease, !Limits.chosenLeases.contains(lease) {
             let reason = "a lease of \(lease) ms is outside the range \(Limits.chosenLeases)"
@@ -47,10 +49,10 @@ extension Kernel {
         )
     }
 
-    /// Answers the requests whose session has begun, or can't begin any more by the entry that was appended for it.
+    /// Responds to the requests to open a session whose entry has been applied or overwritten.
     func answerSessions(of server: HostedServer) {
         guard !server.sessions.waiters.isEmpty else { return }
-        // Another leader's entry may be there. The client can ask again without harm.
+        // Fail the requests whose entry was overwritten by another leader. The client can safely retry.
         let replaced = server.sessions.waiters.remove {
             server.core.logTerms.term(at: $0.awaited.index) != $0.awaited.term
         }
@@ -70,13 +72,17 @@ extension Kernel {
 
     // MARK: Keeping alive
 
-    /// Answers a keep-alive once a majority has confirmed the leader. A later leader then begins after the client has sent
-    /// it, and grants a whole lease from there. Without that, a deposed leader would promise what it can't keep.
+    /// Handles a keep-alive, and responds once a majority has confirmed that `server` is still the leader.
+    ///
+    /// The confirmation guarantees that any later leader takes office after the client sent the keep-alive, and grants
+    /// a full lease from then. Without the confirmation, a deposed leader could promise a lease that the new leader
+    /// does not honour.
 
     func renew(_ sessions: [UInt64], _ correlation: UInt64, of server: HostedServer, over link: Link) {
         attach(sessions, of: server, to: link)
         for id in sessions where !server.machine.sessions.contains(id) && !knowsAllSessions(server) {
-            // A follower notes them, too: it may lag behind, and sends messages to the clients of its node.
+            // Remember the keep-alive until the session is applied. Followers do so too, because they may lag, and they
+            // send local messages to the clients on their node.
             guard server.sessions.earlyKeepAlives.count < configuration.sessionsPerCluster else { break }
             server.sessions.earlyKeepAlives[id] = EarlyKeepAlive(link: link.id, at: now)
         }
@@ -87,8 +93,8 @@ extension Kernel {
         if let refusal = refusalToKeep(sessions, by: server, isConfirmed: false) {
             return respond(.error(refusal), to: link, correlation: correlation)
         }
-        // Only this kernel calls the closure, so it is alive then. A weak reference to the server would make each later
-        // use of it slower.
+        // Capturing `self` as `unowned` is safe, because only this kernel calls the closure. Capture the member's UID,
+        // because a weak reference would slow down every later use of the member.
         respondOnceConfirmed(server, to: link.id, correlation: correlation, needsMachine: true) {
             [unowned self, uid = server.uid] _ in
             guard let server = servers[uid] else {
@@ -98,10 +104,10 @@ extension Kernel {
         }
     }
 
-    /// Why a client can't count on another lease for these sessions; `nil` if nothing is known against it.
+    /// Returns the error for a keep-alive if one of `sessions` has expired or is being closed, and otherwise `nil`.
     ///
-    /// - Parameter isConfirmed: whether a majority has confirmed the leader. Before that, a session that is later than all
-    ///   that the leader has applied may be that of a newer leader.
+    /// - Parameter isConfirmed: whether a majority has confirmed the leader. Until then, an unknown session whose ID is
+    ///   above the applied index is not reported as expired, because a newer leader may have opened it.
     private func refusalToKeep(_ sessions: [UInt64], by server: HostedServer, isConfirmed: Bool) -> FlotillaError? {
         let cluster = server.creation.clusterName
         let table = server.machine.sessions
@@ -113,17 +119,20 @@ extension Kernel {
         }
     }
 
-    /// Whether a server has applied the entry that begins a session: the number of a session is the index of that entry.
+    /// Returns whether `server` has applied the log far enough to know whether `session` exists. A session's ID is the
+    /// index of the entry that opened the session.
     func wouldKnow(_ session: UInt64, _ server: HostedServer) -> Bool {
         server.failure == nil && server.hasMachine && session <= server.applied.rawValue
     }
 
-    /// Only a leader that has applied everything from before its term knows which sessions there are.
+    /// Returns whether `server` knows all existing sessions, which is true only for a leader that has applied all
+    /// entries of earlier terms.
     private func knowsAllSessions(_ server: HostedServer) -> Bool {
         server.core.readyToServe && server.applied >= server.core.commitIndex
     }
 
-    /// Attaches clients whose keep-alives came before their sessions were known here.
+    /// Attaches the connections of clients whose keep-alives arrived before this member had applied the entry that
+    /// opens their session.
     func attachEarlyClients(of server: HostedServer) {
         let leads = server.core.role == .leader
         for (id, keepAlive) in server.sessions.earlyKeepAlives.sorted(by: { $0.key < $1.key })
@@ -132,11 +141,12 @@ extension Kernel {
             if leads { server.sessions.lastSeen[id] = now }
             guard let link = links[keepAlive.link] else { continue }
             attach([id], of: server, to: link)
-            // Messages that this member was to send before are lost, and the client must know that.
+            // A follower has dropped any earlier messages for this session, so send `deposed` to tell the client about
+            // the gap.
             if !leads, !server.sessions.missed.contains(id) { sendEvents([.deposed], to: SessionID(id), of: server) }
         }
-        // A follower never knows that it has all sessions. It lags by seconds at most, or the client sends another
-        // keep-alive.
+        // Discard the remaining keep-alives. A follower can never tell that it knows all sessions, so it discards them
+        // by age. If the follower lags for longer, the client sends another keep-alive.
         if knowsAllSessions(server) {
             server.sessions.earlyKeepAlives = [:]
         } else if !leads {
@@ -146,12 +156,12 @@ extension Kernel {
         }
     }
 
-    /// How long a follower remembers the client of a session that it does not know.
+    /// How long a follower remembers a keep-alive for a session that it has not applied yet.
     private static let earlyKeepAliveLifetime = Duration.seconds(5)
 
-    // MARK: Ending
+    // MARK: Closing
 
-    /// Ends sessions because their client asks for it.
+    /// Closes sessions at their client's request. Sessions that do not exist or are already being closed are ignored.
     func end(known sessions: [UInt64], of server: HostedServer) -> ClientResponse {
         if let refusal = refusalOfEntries(by: server) { return .error(refusal) }
         let living = sessions.filter { mayLive($0, in: server) && !server.sessions.ending.contains($0) }
@@ -162,20 +172,22 @@ extension Kernel {
         return .done
     }
 
-    /// Whether a session exists, or may begin with an entry that a new leader has not applied yet: its number is the
-    /// index of that entry. A leader that still reads its state, or has halted, may know no session at all.
+    /// Returns whether `session` exists, or may be opened by an entry that is in the log but not applied yet. A
+    /// session's ID is the index of that entry. If the leader has halted or is still restoring its snapshot, the whole
+    /// log is treated as unapplied.
     private func mayLive(_ session: UInt64, in server: HostedServer) -> Bool {
         let known = server.failure == nil && server.hasMachine ? server.applied : .zero
         return server.machine.sessions.contains(session)
             || session > known.rawValue && session <= server.core.lastIndex.rawValue
     }
 
-    /// Appends the end of sessions, even if the node has no room for commands: an end is short, and comes once.
+    /// Appends an entry that closes the sessions `ids`. Backpressure does not apply, because the entry is short and is
+    /// written only once per session.
     ///
-    /// Commands of low priority came before the end, so they are appended before it. If they have to wait for room,
-    /// their sessions do not end yet.
+    /// Queued commands arrived earlier, so they are appended first. A session is not closed yet if it has low-priority
+    /// commands that are still waiting for memory or disk space.
     ///
-    /// - Returns: whether the ends of all these sessions are in the log.
+    /// - Returns: whether all of the sessions are closed by the appended entry.
     func end(_ ids: [UInt64], of server: HostedServer) -> Bool {
         guard !ids.isEmpty else { return true }
         appendAllWaitingCommands(of: server)

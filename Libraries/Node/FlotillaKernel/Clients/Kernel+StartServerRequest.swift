@@ -4,16 +4,18 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Requests that start a single server.
+/// Serves the client requests that start a single member of a new cluster.
 extension Kernel {
-    /// Starts this node's server of a cluster whose other members are started elsewhere.
+    /// Starts this node's member of a new cluster whose other members are started by separate requests to their own
+    /// nodes.
     func start(_ request: ClientRequest.StartServer, _ ticket: RequestTicket) {
         do throws(FlotillaError) {
             if let own = request.members.first(where: { $0.node == identity.name }), let server = servers[own.uid],
                 server.isStartedByOthers, server.creation.clusterID == request.cluster,
                 server.creation.initial.members.map(\.uid) == request.members.map(\.uid)
             {
-                // The first members have started this server already, as this request wants.
+                // Another member's node has already started the requested member here, so report success once its
+                // creation is durable.
                 server.isStartedByOthers = false
                 guard durableStarts[server.uid] != nil else { return respond(.done, to: ticket) }
                 durableStarts[server.uid]?.append(ticket)

@@ -1,36 +1,38 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// What a member knows of the clients whose sessions are in the replicated state. None of this is replicated: a new
-/// leader begins afresh, and grants every session a whole lease.
+/// A member's local information about the clients of its cluster's sessions. This information is not replicated, so a
+/// new leader starts without it and grants every session a full lease.
 struct SessionClients {
-    /// Requests that wait until the entry is applied that registers their session.
+    /// The requests to open a session, each waiting for its `sessionRegister` entry to be applied.
     var waiters = WaitList<(index: LogIndex, term: Term)>()
-    /// When each session's client was last heard.
+    /// When this member last heard from each session's client.
     var lastSeen: [UInt64: Instant] = [:]
-    /// The sessions whose end this leader has appended.
+    /// The sessions for which this leader has appended a `sessionExpire` entry.
     var ending: Set<UInt64> = []
-    /// The connection over which each session's client was last heard.
+    /// The connection that each session's client used most recently.
     var links: [UInt64: LinkID] = [:]
-    /// Keep-alives for sessions that the machine does not know yet, since it still applies earlier entries.
+    /// The keep-alives for sessions that the state machine does not know yet, because it is still applying earlier
+    /// entries.
     var earlyKeepAlives: [UInt64: EarlyKeepAlive] = [:]
-    /// Events for sessions whose clients this leader has not heard yet.
+    /// The events that a leader has queued for sessions whose clients are not connected to it.
     var queuedEvents: [UInt64: [SessionEvents.Event]] = [:]
-    /// Sessions that have missed events, because a follower had not heard their clients.
+    /// The sessions for which events were dropped, typically because the client was not connected to this follower.
     var missed: Set<UInt64> = []
 
-    /// Called when another leader begins, or the same one in another term.
+    /// Clears the state that is valid for only one term. Called when the leader or its term changes.
     mutating func beginTerm() {
         lastSeen.removeAll()
         queuedEvents.removeAll()
         ending.removeAll()
     }
 
-    /// Forgets sessions that have ended.
+    /// Removes the information about sessions that have expired or were closed.
     ///
     /// - Parameters:
     ///   - ids: the sessions that exist.
-    ///   - applied: the last entry that the machine has applied. Later ones may begin sessions.
+    ///   - applied: the last entry that the state machine has applied. Sessions with higher IDs may still be opened by
+    ///     later entries.
     mutating func removeAll(except ids: [UInt64], through applied: LogIndex) {
         guard lastSeen.count > ids.count || links.count > ids.count || missed.count > ids.count || !ending.isEmpty
         else { return }
@@ -43,7 +45,7 @@ struct SessionClients {
     }
 }
 
-/// A keep-alive from a client whose session is not known yet.
+/// A keep-alive that arrived before this member had applied the entry that opens the session.
 struct EarlyKeepAlive {
     var link: LinkID
     var at: Instant

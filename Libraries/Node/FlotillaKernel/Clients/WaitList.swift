@@ -1,15 +1,16 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// A client's request that is answered later.
+/// Identifies a client request, so that the node can respond to the request later.
 struct RequestTicket {
     var link: LinkID
     var correlation: UInt64
-    /// When the client gets an error if there is no answer yet.
+    /// The time at which the request times out if it has no response yet.
     var deadline: Instant
 }
 
-/// Requests that wait, each with what it waits for. Whoever takes a request from the list must answer it.
+/// A list of pending requests, each stored with the value that it is waiting for. The caller that removes a request
+/// from the list must respond to the request.
 struct WaitList<Awaited> {
     typealias Waiter = (ticket: RequestTicket, awaited: Awaited)
 
@@ -23,7 +24,7 @@ struct WaitList<Awaited> {
 
     mutating func add(_ ticket: RequestTicket, for awaited: Awaited) { waiters.append((ticket, awaited)) }
 
-    /// Adds a request to a list that is sorted by `key`, after those with the same key.
+    /// Inserts a request into a list that is sorted by `key`, after all requests with an equal key.
     mutating func insert(_ ticket: RequestTicket, for awaited: Awaited, sortedBy key: (Awaited) -> some Comparable) {
         let before = waiters.lastIndex { key($0.awaited) <= key(awaited) }
         waiters.insert((ticket, awaited), at: before.map { $0 + 1 } ?? 0)
@@ -33,14 +34,15 @@ struct WaitList<Awaited> {
         for position in waiters.indices { change(&waiters[position].awaited) }
     }
 
-    /// Takes requests in the order in which they were added.
+    /// Removes and returns the requests that satisfy `condition`, in list order.
     mutating func remove(where condition: (Waiter) -> Bool) -> [Waiter] {
         let taken = waiters.filter(condition)
         if !taken.isEmpty { waiters.removeAll(where: condition) }
         return taken
     }
 
-    /// Takes the first requests, and does not look at the rest.
+    /// Removes and returns requests from the front of the list while they satisfy `condition`. Later requests are not
+    /// examined.
     mutating func removePrefix(while condition: (Awaited) -> Bool) -> [Waiter] {
         let taken = Array(waiters.prefix { condition($0.awaited) })
         waiters.removeFirst(taken.count)

@@ -1,14 +1,16 @@
-/// What the wall clocks of a cluster's voters show, all at the same moment.
+/// Collects the wall-clock times of a cluster's voters at one instant, in order to find the time on which a majority
+/// agrees.
 ///
-/// Nodes of earlier releases don't send the time of their clocks. They are assumed to agree with most of the others.
-/// Otherwise one voter that is down would keep the rest from being a majority.
+/// Nodes of release 0.1 do not send their time, and are assumed to agree with most of the other nodes. Without that
+/// assumption, a single voter that is down could prevent the remaining clocks from forming a majority.
 struct ClockVotes {
-    /// The times that are known, in nanoseconds since 1970.
+    /// The known wall-clock times of the voters, in nanoseconds since 1970.
     private var times: [UInt64] = []
     private var voters = 0
     private var abstentions = 0
 
-    /// Begins a new count with the clock of the leader, in the same memory.
+    /// Discards the previous votes, and starts a new count with the local wall-clock time. Reuses the allocated
+    /// storage.
     mutating func begin(with time: UInt64) {
         times.removeAll(keepingCapacity: true)
         voters = 0
@@ -16,20 +18,21 @@ struct ClockVotes {
         add(time)
     }
 
-    /// Counts a voter and what its clock shows; `nil` if its node has not sent that yet.
+    /// Adds a voter and its wall-clock time. `time` is `nil` if the voter's node has not reported its time yet.
     mutating func add(_ time: UInt64?) {
         voters += 1
         if let time { times.append(time) }
     }
 
-    /// Counts a voter whose node never sends the time of its clock.
+    /// Adds a voter whose node runs a release that never reports its wall-clock time.
     mutating func abstain() {
         voters += 1
         abstentions += 1
     }
 
-    /// The range of the majority: more than half of the clocks show its lower bound or a later time, and more than half
-    /// its upper bound or an earlier time. If too few clocks are known for that, it is the range of those that are.
+    /// Returns the range of times that a majority supports: more than half of the clocks are at or after the lower
+    /// bound, and more than half are at or before the upper bound. If too few clocks are known, returns the range of
+    /// all known clocks.
     mutating func majority() -> ClosedRange<UInt64> {
         precondition(!times.isEmpty, "nobody has said what a clock shows")
         let most = max(voters / 2 + 1 - abstentions, times.count / 2 + 1)

@@ -2,20 +2,21 @@ import FlotillaConsensus
 import FlotillaMachine
 import FlotillaWire
 
-/// What time it is: by the wall clock of this node, by those of other nodes, and in the logs.
+/// Tracks the wall clocks of this node and its peers, and computes the timestamps that leaders write into log entries.
 extension Kernel {
-    /// The wall clock of this node, in nanoseconds since 1970. A jump counts only once it has lasted for a while.
+    /// This node's wall-clock time, in nanoseconds since 1970. A jump of the system clock normally takes effect only
+    /// after it has persisted for `WallClock.patience`.
     var wallClock: UInt64 { ownClock.time(at: now) }
 
-    /// Notes what the wall clock shows, and reports a jump.
+    /// Records a reading of the system's wall clock, and logs an event if the clock has jumped.
     func updateWallClock(to time: UInt64) {
         guard let jump = ownClock.update(to: time, at: now) else { return }
         counters.clockJumps += 1
         output.events.append(.clockJumped(by: jump))
     }
 
-    /// Finds out whether the wall clocks of nodes disagree. As long as they don't, leaders need not compare those of
-    /// their cluster.
+    /// Sets `doClocksDisagree` if the wall clock of any running peer differs from this node's clock. While all clocks
+    /// agree, leaders can skip comparing the clocks of their voters.
     func checkClocks() {
         let time = wallClock
         doClocksDisagree = peers.contains { peer in
@@ -23,7 +24,8 @@ extension Kernel {
         }
     }
 
-    /// The range of the clocks of most nodes that are up. This node's own clock may not be set yet.
+    /// Returns the range of wall-clock times that a majority of the running nodes supports. This is safer than the
+    /// local clock, which may not have been set yet.
     func timeOfFleet() -> ClosedRange<UInt64> {
         clockVotes.begin(with: wallClock)
         for peer in peers where peer.isUp {
@@ -36,13 +38,14 @@ extension Kernel {
         return clockVotes.majority()
     }
 
-    /// The time for a new entry of a leader: no earlier than that of the entry before.
+    /// Returns the timestamp for a new entry of the leader `server`. The timestamp is never earlier than that of the
+    /// previous entry.
     func entryTime(for server: HostedServer) -> UInt64 {
         _ = logTime(of: server)
         return server.logClock.stamp()
     }
 
-    /// The time of a leader's log.
+    /// Advances the leader's `LogClock` to the present, and returns its time.
     func logTime(of server: HostedServer) -> LeaderTime {
         let time = wallClock
         if doClocksDisagree || !server.logClock.agrees(with: time, at: now) {
@@ -64,7 +67,7 @@ extension Kernel {
             if member.peer?.features.sendsWallClock == false {
                 clockVotes.abstain()
             } else {
-                // The clock of a node that is down is assumed to go on.
+                // For a node that is down, extrapolate from the last time that the node reported.
                 clockVotes.add(member.peer?.wallClock?.expected(at: now))
             }
         }

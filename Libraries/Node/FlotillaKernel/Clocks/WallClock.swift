@@ -1,20 +1,21 @@
 import FlotillaConsensus
 
-/// The wall clock of this node, without its short jumps. After a jump the clock is assumed to go on as before, until it
-/// has shown the new time for a while.
+/// This node's wall clock, with short-lived jumps filtered out. After the system clock jumps, the previous time is
+/// extrapolated until the new time has persisted for `patience`.
 struct WallClock {
-    /// How long a clock must show another time before that is believed.
+    /// How long the system clock must keep its new time after a jump before the new time is accepted.
     static let patience = Duration.seconds(10)
-    /// The beginning of 2026 in nanoseconds since 1970: this program is newer.
+    /// The start of 2026 in nanoseconds since 1970. Any earlier time must be wrong, because this code was written
+    /// later.
     private static let earliest: UInt64 = 1_767_225_600_000_000_000
 
     private let start: Instant
     private var believed: ClockReading
-    /// What the clock showed last after a jump, and since when it has run without another; `nil` while the clock is
-    /// believed.
+    /// The latest reading after a jump that is not accepted yet, and the instant of the most recent jump. `nil` while
+    /// the system clock is trusted.
     private var doubted: (reading: ClockReading, since: Instant)?
-    /// A time that has passed for certain. A clock that shows an earlier one has most likely not been set since the
-    /// computer was switched on.
+    /// A time that is known to be in the past. A system clock that shows an earlier time has probably not been set
+    /// since the host booted.
     private var past = WallClock.earliest
 
     init(_ time: UInt64, at now: Instant) {
@@ -22,16 +23,16 @@ struct WallClock {
         believed = ClockReading(time, at: now)
     }
 
-    /// The time that is believed, in nanoseconds since 1970.
+    /// Returns the accepted wall-clock time at `now`, in nanoseconds since 1970.
     func time(at now: Instant) -> UInt64 { believed.expected(at: now) }
 
-    /// Notes a time that has passed, as a log of this node shows.
+    /// Records that `time` is in the past, because it is the timestamp of an entry in one of this node's logs.
     mutating func note(past time: UInt64) { past = max(past, time) }
 
-    /// Notes what the clock shows.
+    /// Records a reading of the system clock.
     ///
-    /// - Returns: how far the clock has jumped since the last call, less than zero if it went back; `nil` if it has
-    ///   not.
+    /// - Returns: how far the system clock has jumped since the last call (negative for a backward jump), or `nil` if
+    ///   it has not jumped.
     mutating func update(to time: UInt64, at now: Instant) -> Duration? {
         guard doubted == nil, believed.agrees(with: time, at: now) else { return judge(ClockReading(time, at: now)) }
         believed = ClockReading(time, at: now)
@@ -49,17 +50,19 @@ struct WallClock {
         } else {
             doubted = (seen, since)
         }
-        // Times of readings fit into 63 bits.
+        // The conversions cannot trap, because the times of readings fit into 63 bits.
         return hasJumped ? .nanoseconds(Int64(seen.time) - Int64(last.expected(at: now))) : nil
     }
 
-    /// Whether a jump means that somebody has set the clock right; then it is believed at once.
+    /// Returns whether a jump looks like a correction of the system clock, in which case the new time is accepted
+    /// immediately.
     ///
-    /// A jump forward does if the time before it was impossible and the new one is not. A log of this node that is
-    /// ahead itself proves nothing about a jump that ends before the log's time.
+    /// A forward jump is a correction if it crosses a time that is known to be past: `earliest` or `past`. Both are
+    /// checked, because `past` comes from a log whose timestamps may themselves be too late.
     ///
-    /// A jump back does soon after the start: the time at the start has not lasted either, and may be from before the
-    /// clock was set. Of two such times the earlier is believed, since a log that is behind is soon corrected.
+    /// A backward jump is a correction if it occurs shortly after the node started, because the initial reading is just
+    /// as unconfirmed. The earlier time is the safer choice, because a log clock that is behind can be corrected
+    /// immediately.
     private func isSet(by seen: ClockReading) -> Bool {
         let time = believed.expected(at: seen.instant)
         if seen.time < time { return seen.instant - start < Self.patience }

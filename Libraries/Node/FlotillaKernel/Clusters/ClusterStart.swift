@@ -1,63 +1,67 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// The start of a cluster, as the node coordinates it that a client has asked.
+/// The state of a cluster's creation on the coordinator, which is the node that received the client's request.
 struct ClusterStart {
     let request: PeerMessage.StartServer
-    /// The client requests that are answered at the end.
+    /// The client requests that receive a response when the start succeeds or fails.
     var tickets: [RequestTicket]
     let deadline: Instant
-    /// The nodes whose member runs and has its record on disk.
+    /// The nodes that have started their member and made its creation record durable.
     var started: Set<NodeID> = []
-    /// The nodes that refuse to host their member, and why.
+    /// The error from each node that has rejected the request to host its member.
     var refusals: [NodeID: FlotillaError] = [:]
-    /// When each member's node was last asked.
+    /// When the start request was last sent to each member's node.
     var askedAt: [NodeID: Instant] = [:]
-    /// When a majority of the members was started.
+    /// The time at which a majority of the members had started, or `nil` if no majority has started yet.
     var majoritySince: Instant?
     /// Whether the first election was triggered.
     var isElecting = false
-    /// Whether the cluster had been started before this request.
+    /// Whether the cluster already existed when this request arrived, so that the request resumes an earlier start.
     var isResumed = false
-    /// The nodes that did not say whether they hold the name.
+    /// The nodes that did not respond when asked whether they host a cluster with the same name.
     var silent: [NodeName] = []
 
     var members: [Member] { request.initial.members }
     var hasMajority: Bool { started.count > members.count / 2 }
-    /// Whether a member's node has answered.
+    /// Returns whether `node` has either started its member or rejected the request.
     func hasAnswered(_ node: NodeID) -> Bool { started.contains(node) || refusals[node] != nil }
-    /// Whether so many nodes refuse that no majority is possible.
+    /// Whether so many nodes have permanently rejected their members that no majority can start.
     var isHopeless: Bool { members.count { mayHost($0.nodeID) } <= members.count / 2 }
 
-    /// Whether a node has not refused for good to host its member. One that is `busy` is asked again.
+    /// Returns `false` if `node` has permanently rejected its member. A `busy` error is not permanent, and the request
+    /// is retried.
     func mayHost(_ node: NodeID) -> Bool { refusals[node].map { $0.code == .busy } ?? true }
 
     /// Whether the members of this attempt may still elect a leader after the deadline.
     ///
-    /// In a resumed start, most refusals prove nothing, because the cluster may have changed its members. However, a node
-    /// that hosts a member of another attempt has never voted in this attempt, and neither has a stand-in.
+    /// In a resumed start, most rejections prove nothing, because the cluster's membership may have changed. However,
+    /// two kinds of node have certainly not voted in this attempt: a node that hosts a member of another attempt, and a
+    /// stand-in (a placeholder ID for a node that has never connected).
     var mayElectLeader: Bool {
         guard isResumed else { return hasMajority }
         let refusal = Self.refusalForOtherAttempt(at: request.cluster)
         return members.count { !$0.nodeID.isStandIn && refusals[$0.nodeID] != refusal } > members.count / 2
     }
 
-    /// The refusal of a node that hosts a member of another attempt to create the cluster. Nodes of different releases
-    /// compare the message, so the text must not change.
+    /// Returns the error that a node sends if it hosts a member of another attempt to create the cluster. Nodes of
+    /// different releases compare the message, so the text must not change.
     static func refusalForOtherAttempt(at cluster: ClusterID) -> FlotillaError {
         FlotillaError(.clusterExists, "cluster \(cluster) was started with other members")
     }
 }
 
-/// A request to start a cluster that waits a moment for nodes which have just been started themselves.
+/// A request to start a cluster that is delayed briefly, because some of its nodes have not connected yet or are about
+/// to upgrade their format level.
 struct WaitingStart {
     var request: ClientRequest.StartCluster
     var ticket: RequestTicket
-    /// When the start goes ahead with the nodes as they are.
+    /// The time at which the start proceeds even if the nodes are not ready.
     var limit: Instant
 }
 
 extension ClientRequest.StartCluster {
-    /// Clients before release 0.3 send no mode.
+    /// The requested start mode, or a default based on the number of nodes, because clients before release 0.3 send no
+    /// mode.
     var effectiveMode: Mode { mode ?? (nodes.count == 1 ? .private : .named) }
 }

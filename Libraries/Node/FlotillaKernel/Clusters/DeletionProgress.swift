@@ -1,29 +1,31 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// Which ends of clusters another node was told of, and which of them it has confirmed. Ends go by their numbers in
-/// `Tombstones`.
+/// Tracks which cluster deletions have been sent to one peer, and which of them the peer has acknowledged. Deletions
+/// are identified by their sequence numbers in `Tombstones`.
 struct DeletionProgress {
-    /// How long the node has to confirm an end before it is told again.
+    /// How long to wait for the peer's acknowledgement before a deletion is resent.
     private static let patience = Duration.seconds(30)
-    /// The most ends that wait for a confirmation.
+    /// The maximum number of unacknowledged deletions per peer.
     private static let openMax = 8 * Limits.clustersPerPage
 
-    /// The number of the first end that the node was not told of.
+    /// The sequence number of the first deletion that has not been sent to the peer.
     private(set) var next: UInt64 = 0
-    /// The ends that the node was told of and has not confirmed, and when it is told again.
+    /// The deletions that the peer has not acknowledged, each with its sequence number and the time at which it is
+    /// resent.
     private var open: [ClusterID: (number: UInt64, again: Instant)] = [:]
 
-    /// The node has confirmed all ends with lower numbers: it has nothing of those clusters.
+    /// The sequence number below which the peer has acknowledged all deletions, and so hosts no members of those
+    /// clusters.
     var heard: UInt64 { min(open.values.lazy.map(\.number).min() ?? next, next) }
 
-    /// Whether the node was told of a cluster's end and has not confirmed it.
+    /// Returns whether the deletion of `cluster` was sent to the peer and is not acknowledged yet.
     func isAwaited(for cluster: ClusterID) -> Bool { open[cluster] != nil }
 
-    /// The node has confirmed that it has nothing of a cluster any more.
+    /// Records the peer's acknowledgement that it no longer hosts a member of `cluster`.
     mutating func acknowledge(_ cluster: ClusterID) { open[cluster] = nil }
 
-    /// The clusters whose ends the node is to be told of now. They count as told.
+    /// Returns the clusters whose deletion must be sent or resent to the peer now, and records these deletions as sent.
     mutating func markDueAsSent(from tombstones: Tombstones, at now: Instant) -> [ClusterID] {
         var due = open.filter { $0.value.again <= now }.sorted { $0.value.number < $1.value.number }.map(\.key)
         while open.count < Self.openMax, let (number, cluster) = tombstones.cluster(from: next) {
@@ -33,7 +35,7 @@ struct DeletionProgress {
             due.append(cluster)
         }
         for cluster in due {
-            // This node may have forgotten the end since.
+            // Stop waiting for an acknowledgement if this node has discarded the deletion's tombstone in the meantime.
             if tombstones.end(of: cluster) != nil {
                 open[cluster]?.again = now + Self.patience
             } else {
@@ -43,7 +45,7 @@ struct DeletionProgress {
         return due
     }
 
-    /// The node has a new connection. What was sent over the last one may be lost, so all unconfirmed ends are due at
-    /// once.
+    /// Makes all unacknowledged deletions due immediately. Called when the peer reconnects, because messages on the
+    /// previous connection may have been lost.
     mutating func resendAll(at now: Instant) { for cluster in open.keys { open[cluster]?.again = now } }
 }

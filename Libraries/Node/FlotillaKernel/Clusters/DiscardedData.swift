@@ -2,16 +2,17 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// What is still to be done with the data of deleted servers, and when.
+/// Tracks the pending cleanup of deleted members' data, and schedules the periodic cleanup job.
 struct DiscardedData {
     private static let interval = Duration.seconds(60)
 
-    /// What deleted servers had in memory, until their files are moved away.
+    /// For each deleted member, the in-memory data that must be saved when the member's files are moved aside for
+    /// retention.
     private var orders: [ServerUID: DiscardOrder] = [:]
     private var failedRemovals: [ServerUID] = []
     private var nextTidying: Instant
 
-    /// The first tidying waits too, since the start of a node keeps its disk busy.
+    /// Schedules the first cleanup one interval after `now`, because the disk is busy while the node starts.
     init(now: Instant) { nextTidying = now + Self.interval }
 
     mutating func retain(_ order: DiscardOrder, of server: ServerUID) { orders[server] = order }
@@ -19,7 +20,8 @@ struct DiscardedData {
     mutating func removalFailed(of server: ServerUID) { failedRemovals.append(server) }
     mutating func tidy(by time: Instant) { nextTidying = min(nextTidying, time) }
 
-    /// The servers whose removal is to be tried again; `nil` if it is not time to tidy.
+    /// If the periodic cleanup is due, schedules the next cleanup and returns the members whose file removal must be
+    /// retried. Otherwise returns `nil`.
     mutating func beginTidyingIfDue(at now: Instant) -> [ServerUID]? {
         guard nextTidying <= now else { return nil }
         defer { (nextTidying, failedRemovals) = (now + Self.interval, []) }

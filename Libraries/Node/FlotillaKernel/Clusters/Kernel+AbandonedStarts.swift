@@ -3,16 +3,17 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Starts that are given up: they get no majority, or another cluster has the name.
+/// Abandons the creation of a cluster that cannot reach a majority, or whose name belongs to another cluster.
 extension Kernel {
-    /// Gives up the start of a server's cluster: deletes the server, tells the nodes of the other members, and answers the
-    /// clients that wait.
+    /// Abandons the creation of the cluster of `server`: deletes the member, notifies the other members' nodes, and
+    /// sends `error` to the waiting clients.
     func giveUp(_ server: HostedServer, _ error: FlotillaError) {
         delete(server, isGivenUp: true)
         announceGivenUp(server.creation.clusterID, server.creation.initial.members, error)
     }
 
-    /// Gives up a start that this node coordinates. Its own member stays if the cluster may live all the same.
+    /// Abandons a cluster start that this node coordinates. The local member is kept if it has taken part in an
+    /// election or holds data, because the cluster may still form.
     func abandon(_ start: ClusterStart, _ error: FlotillaError) {
         if let server = servers[start.request.cluster], mayBeGivenUp(server), server.core.term == .zero {
             delete(server, isGivenUp: true)
@@ -22,7 +23,8 @@ extension Kernel {
 
     private func announceGivenUp(_ cluster: ClusterID, _ members: [Member], _ error: FlotillaError) {
         for member in members {
-            // The node of a stand-in may host a member of another attempt.
+            // Look up a stand-in (a placeholder node ID) by name, because the real node may host a member of another
+            // attempt.
             let peer =
                 member.nodeID.isStandIn
                 ? peers.first { $0.name == member.id.node && $0.isUp } : peersByID[member.nodeID]
@@ -31,12 +33,14 @@ extension Kernel {
         for ticket in starts.removeValue(forKey: cluster)?.tickets ?? [] { respond(.error(error), to: ticket) }
     }
 
-    /// Another node has given up the start of a cluster.
+    /// Handles the message that `peer` has abandoned the creation of `cluster`.
     ///
-    /// The member here gives up too, unless a client waits for the start. If it has taken part in an election, the winner
-    /// may count on it. Then it stays until the members that have given up leave no majority.
+    /// The local member is deleted too, unless a client is waiting for the start on this node or the member has taken
+    /// part in an election, whose winner may depend on its vote. In those cases the member is kept until so many
+    /// members have abandoned the start that no majority remains.
     func startWasGivenUp(_ cluster: ClusterID, by peer: Peer) {
-        // The coordinator of a failed census gives its catalogue up.
+        // For a catalogue other than the current one, the message means that the census that was creating it has
+        // failed.
         if let server = servers[cluster], server.isCatalogue, server !== catalogueServer { return delete(server) }
         guard let node = peer.id, let server = servers[cluster], mayBeGivenUp(server) else { return }
         server.nameCheck = server.nameCheck ?? NameCheck()
@@ -51,8 +55,8 @@ extension Kernel {
         }
     }
 
-    /// Whether a server has nothing that a client may have been promised: no committed entry, no command, and no change of
-    /// members.
+    /// Returns whether `server` can be deleted without breaking a promise to a client, because its log has no committed
+    /// entry, no command and no membership change.
     private func mayBeGivenUp(_ server: HostedServer) -> Bool {
         server.core.commitIndex == .zero && server.core.hasBeenMember && server.core.configurationIndex == .zero
             && !hasCommands(server)
@@ -61,7 +65,7 @@ extension Kernel {
     private func hasCommands(_ server: HostedServer) -> Bool {
         seal(server)
         guard server.core.lastIndex > .zero else { return false }
-        // What the first entries were is not known here.
+        // The first entries are no longer in memory, so assume that they include commands.
         guard server.table.firstIndex == LogIndex(1) else { return true }
         for slice in server.table.slices(from: server.table.firstIndex, through: server.core.lastIndex) {
             var rest = slice

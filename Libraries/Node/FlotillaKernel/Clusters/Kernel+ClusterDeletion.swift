@@ -3,20 +3,21 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// A server that has applied the entry which ends its cluster, and has it on disk.
+/// The state of a member that has applied and durably stored the `endOfLife` entry, which deletes its cluster.
 struct ClusterEnding {
     var since: Instant
-    /// On the leader: when it next tells the other nodes, and those that have confirmed the end.
+    /// When the leader next sends the deletion to other nodes. `heardBy` contains the nodes that have acknowledged the
+    /// deletion.
     var nextNotice: Instant
     var heardBy: Set<NodeID> = []
 }
 
-/// The deletion of a whole cluster. Its leader appends an entry that ends it. Each member that has applied this entry
-/// is deleted; its node remembers that and tells the other nodes.
+/// Deletes whole clusters. The leader appends an `endOfLife` entry, and each member is deleted once it has applied that
+/// entry. The member's node records the deletion and notifies the other nodes.
 extension Kernel {
     // MARK: Requests
 
-    /// A client wants the cluster of a server deleted.
+    /// Handles a client's request to delete the cluster of `server`. The request waits until the cluster is deleted.
     func deleteCluster(of server: HostedServer, _ ticket: RequestTicket) {
         do throws(FlotillaError) {
             _ = try end(server)
@@ -27,10 +28,10 @@ extension Kernel {
         }
     }
 
-    /// Begins to delete a whole cluster. Only the leader's node can do that. The deletion is certain once the entry is
-    /// committed.
+    /// Starts to delete a whole cluster by appending an `endOfLife` entry. This node must host the cluster's leader.
+    /// The deletion is certain once the entry is committed.
     ///
-    /// - Returns: the index of the entry that ends the cluster.
+    /// - Returns: the index of the `endOfLife` entry.
     package func deleteCluster(named name: ClusterName) -> Result<LogIndex, FlotillaError> {
         guard let server = servers[name] else {
             return .failure(
@@ -39,7 +40,8 @@ extension Kernel {
         return Result { () throws(FlotillaError) in try end(server) }
     }
 
-    /// Appends the entry that ends a cluster, unless its log has one.
+    /// Appends the `endOfLife` entry that deletes the cluster, unless the log already contains that entry, and returns
+    /// the entry's index.
     private func end(_ server: HostedServer) throws(FlotillaError) -> LogIndex {
         guard server.core.role == .leader else { throw notLeader(server) }
         if let index = server.core.endIndex { return index }
@@ -50,13 +52,13 @@ extension Kernel {
         return index
     }
 
-    /// The error for requests to a server whose log ends its cluster.
+    /// Returns the error for requests to a member whose log contains the entry that deletes its cluster.
     func beingDeleted(_ server: HostedServer) -> FlotillaError {
         FlotillaError(.deleted, "cluster \(server.creation.clusterName) is being deleted")
     }
 
-    /// The entry that ends the cluster was truncated from this server's log. Another member may still have it, so the
-    /// outcome is unknown.
+    /// Fails the waiting deletion requests after the `endOfLife` entry was truncated from this member's log. The
+    /// outcome is unknown, because another member may still have the entry.
     func clusterEndTruncated(of server: HostedServer) {
         let error = FlotillaError(
             .outcomeUnknown, "a new leader has overwritten the entry that was to delete the cluster",
@@ -64,15 +66,16 @@ extension Kernel {
         respond(.error(error), to: server.endWaiters.drain())
     }
 
-    // MARK: The end
+    // MARK: Deleting the members
 
-    /// Deletes a server whose cluster has ended, once it has nothing more to do.
+    /// Deletes `server` if the deletion of its cluster is committed and the member has no remaining duties.
     ///
-    /// A follower is deleted as soon as it has applied the end and has it on disk, since it has acknowledged it then.
-    /// The leader is deleted last: the others learn from it that the end is committed, and when it answers, a new
-    /// cluster can have the same name. But it waits only `deletionPatience` for the other nodes.
+    /// A follower is deleted as soon as it has applied and durably stored the `endOfLife` entry, because it has then
+    /// acknowledged the entry. The leader is deleted last, so that the followers learn that the entry is committed, and
+    /// so that the name is free when the client gets its response. The leader waits at most `deletionPatience` for the
+    /// other nodes.
     ///
-    /// - Returns: whether the server is deleted.
+    /// - Returns: whether the member was deleted.
     func deleteIfClusterEnded(_ server: HostedServer) -> Bool {
         guard let end = server.core.committedEnd, let term = server.core.logTerms.term(at: end) else { return false }
         guard server.applied >= end || needNotApply(server), server.core.durableIndex >= end else { return false }
@@ -88,22 +91,23 @@ extension Kernel {
         return true
     }
 
-    /// Whether a server may be deleted before it has applied the end: its machine has failed, or it is a follower that
-    /// can't read entries. The members that could send them are deleted with the cluster, and nobody queries its
-    /// machine any more.
+    /// Returns whether `server` may be deleted without applying the `endOfLife` entry, because its state machine has
+    /// failed or because it is a follower that cannot read its entries. No other member will remain to resend the
+    /// entries, and no client will query the state machine.
     private func needNotApply(_ server: HostedServer) -> Bool {
         server.failure != nil || server.core.role != .leader && server.isApplyStalled
     }
 
-    /// How long a leader waits until the other nodes have nothing of its cluster.
+    /// How long the leader of a deleted cluster waits for the other nodes to delete their members.
     private static let deletionPatience = Duration.seconds(2)
-    /// How often it tells them. A node confirms an end that it hears again after it has stored it.
+    /// How often the leader resends the deletion. A node acknowledges a deletion only when it receives the deletion
+    /// again after storing it.
     private static let noticeInterval = Duration.milliseconds(40)
 
-    /// Tells all nodes of the end that don't get it from the log. Any of them may have a stopped or a removed server, which
-    /// keeps a new cluster of the same name off its node.
+    /// Sends the cluster's deletion to all nodes that do not receive it through log replication. Any such node may host
+    /// a stopped or removed member, which would block a new cluster with the same name on that node.
     ///
-    /// - Returns: whether all nodes that are up have confirmed it, or the time is over.
+    /// - Returns: whether all running nodes have acknowledged the deletion, or `deletionPatience` has elapsed.
     private func hasWaitedForOthers(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) -> Bool {
         guard let ending = server.ending, now < ending.since + Self.deletionPatience else { return true }
         let following = server.members.filter { server.core.isUp($0.uid) }
@@ -118,32 +122,34 @@ extension Kernel {
         return following.isEmpty && others.isEmpty
     }
 
-    /// Another node has nothing of a cluster any more.
+    /// Records that `peer` has confirmed the deletion of `cluster`, so that the leader stops waiting for that node.
     func endWasHeard(of cluster: ClusterID, by peer: Peer) {
         guard let server = servers[cluster], server.ending != nil, let node = peer.id else { return }
         server.ending?.heardBy.insert(node)
         markDirty(server)
     }
 
-    /// Deletes a server together with its cluster, and tells the nodes of the other members.
+    /// Deletes `server` because its whole cluster is deleted, and notifies the nodes of the other members.
     private func deleteWithCluster(_ server: HostedServer, _ end: PeerMessage.DeletedCluster) {
         respond(.done, to: server.endWaiters.drain())
         let error = FlotillaError(.deleted, "not applied: the cluster was deleted")
         reject(server.pending.drain(from: end.index), by: server, error)
-        // Not `sharingPeers`: it lacks nodes that are excluded for a while, and some of them may host their member
-        // again by now.
+        // Use the members' nodes rather than `sharingPeers`, which omits temporarily excluded nodes that may host their
+        // member again by now.
         let others = server.members.compactMap(\.peer)
         delete(server, end)
         for peer in others where peer.isUp { send(.clustersDeleted([end]), to: peer) }
     }
 
-    /// Another node has said that the cluster of a server was deleted, and the server believes it.
+    /// Deletes `server` after another node has reported the deletion of its cluster. The caller has checked that the
+    /// report is trustworthy.
     func clusterEnded(_ end: PeerMessage.DeletedCluster, _ server: HostedServer) {
-        // A follower with the entry goes on as if its leader had said that the entry is committed.
+        // A follower that has the `endOfLife` entry treats the report as a commit notice, and is deleted after applying
+        // the entry.
         if server.core.confirmEnd(at: end.index, term: end.term) { return markDirty(server) }
-        // Other servers are deleted at once. For a leader that has not committed the end yet, this node tells the
-        // members that are up. If this server has committed a log that goes on behind that index, its cluster has not
-        // ended there.
+        // Any other member is deleted immediately, and this node notifies the other members' nodes. The exception is a
+        // member whose commit index has reached the reported index, because its cluster was evidently not deleted by
+        // that entry.
         guard server.core.commitIndex < end.index else { return }
         notifyEndOfLife(of: server)
         deleteWithCluster(server, end)
@@ -155,8 +161,8 @@ extension Kernel {
         if !endingServers.contains(where: { $0 === server }) { endingServers.append(server) }
     }
 
-    /// Answers requests whose deadline has passed, and deletes leaders that have waited long enough for the other
-    /// members.
+    /// Responds to deletion requests that have timed out, and schedules the members of deleted clusters to be checked
+    /// again.
     func checkDeletions() {
         for server in endingServers {
             _ = server.endWaiters.remove { links[$0.ticket.link] == nil }
@@ -171,8 +177,8 @@ extension Kernel {
 
     // MARK: Storage
 
-    /// The index of the entry that ends the cluster in a recovered log, if there is one. Only the first entries of
-    /// later leaders can follow it.
+    /// Returns the index of the `endOfLife` entry in a recovered log, or `nil` if there is none. Searches backwards,
+    /// because only the no-op entries of later leaders can follow that entry.
     func endOfCluster(in table: MemoryTable) -> LogIndex? {
         var index = table.lastIndex
         while index >= table.firstIndex, index > .zero, let entry = table.entry(at: index) {

@@ -4,15 +4,18 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// How a cluster starts. The node that a client asks coordinates it: it makes the members' identities, sends every
-/// member's node the same configuration, triggers an election once a majority runs, and answers once the first entry is
-/// committed. The election checks the name (`checkGate`).
+/// Creates clusters. The node that receives the client's request is the coordinator.
+///
+/// The coordinator generates the member IDs, sends the same configuration to every member's node, triggers an election
+/// once a majority is running, and responds once the first entry is committed. `checkGate` verifies during the election
+/// that the name is unique.
 extension Kernel {
     // MARK: Requests
 
-    /// A client asks for a cluster to be started.
+    /// Handles a client's request to create a cluster, with this node as the coordinator.
     func start(_ request: ClientRequest.StartCluster, ticket: RequestTicket) {
-        // A private store on a node without peers founds no fleet.
+        // A private (single-node) store on a node without configured peers creates no fleet, so it need not wait for an
+        // existing fleet.
         if request.effectiveMode == .private, configuredPeers.isEmpty { return awaitNodes(of: request, ticket) }
         whenFleetIsKnown(ticket) { $0.awaitNodes(of: request, ticket) }
     }
@@ -22,10 +25,11 @@ extension Kernel {
         startOrWait(WaitingStart(request: request, ticket: ticket, limit: now + patience))
     }
 
-    /// How long a start waits for a node that was never met, or that is about to take on the fleet's format level.
+    /// How long a cluster start waits for a node that has never connected, or that is about to upgrade to the fleet's
+    /// format level.
     private static let patienceWithNewNodes = Duration.seconds(2)
 
-    /// Goes on with the starts whose nodes are ready by now, or whose patience is over.
+    /// Proceeds with the delayed cluster starts whose nodes are now ready, or that have waited long enough.
     func retryWaitingStarts() {
         let waiting = waitingStarts
         waitingStarts = []
@@ -35,7 +39,7 @@ extension Kernel {
     private func startOrWait(_ start: WaitingStart) {
         let (unmet, level) = (unmetPeers, fleetLevel)
         let isEarly = start.request.nodes.contains { name in
-            // The start itself reports a node that is unknown.
+            // Ignore the error for an unknown node here, because `startNow` reports it later.
             let row = (try? findNode(name)).flatMap { roster[$0.0] }
             return unmet.contains(name)
                 || isUp(name) && row.map { $0.zone != nil && FormatRules($0.level).needsUpgrade(to: level) } ?? false
@@ -73,8 +77,8 @@ extension Kernel {
         }
     }
 
-    /// The server of a cluster that was started for the same request under another identity, if the client got a
-    /// timeout then and nobody has used the cluster since.
+    /// Returns the local member of a cluster that an equivalent earlier request created under a different cluster ID,
+    /// provided that the earlier request timed out and the cluster is still unused.
     private func unansweredServer(of request: ClientRequest.StartCluster) -> HostedServer? {
         guard let server = servers[request.name], server.isStartUnanswered,
             server.creation.machine == request.machine,
@@ -84,7 +88,7 @@ extension Kernel {
         return server
     }
 
-    /// Whether a log holds only the first entries of new leaders.
+    /// Returns whether the member's log contains only the no-op entries that new leaders append.
     private func isUnused(_ server: HostedServer) -> Bool {
         var index = LogIndex(1)
         while index <= server.core.lastIndex {
@@ -97,8 +101,8 @@ extension Kernel {
         return true
     }
 
-    /// Answers a request for a cluster that exists: the client has repeated it after the start had ended, or after a
-    /// restart of this node.
+    /// Handles a start request for a cluster that already exists on this node. This happens when a client retries after
+    /// the first attempt has finished, or after this node has restarted.
     private func resumeStart(of server: HostedServer, ticket: RequestTicket) {
         var start = ClusterStart(
             request: startRequest(for: server.creation), tickets: [ticket], deadline: ticket.deadline)
@@ -111,7 +115,8 @@ extension Kernel {
         progress(server.creation.clusterID)
     }
 
-    /// Makes the members' identities, and checks all that can be checked before other nodes are asked.
+    /// Validates a start request as far as possible without asking other nodes, generates the member IDs, and returns
+    /// the message for the members' nodes.
     private func plan(
         _ request: ClientRequest.StartCluster, _ mode: ClientRequest.StartCluster.Mode
     ) throws(FlotillaError) -> PeerMessage.StartServer {
@@ -125,7 +130,8 @@ extension Kernel {
                 "node \(identity.name) is not in the member list: ask one of \(names) to start the cluster")
         }
         if let namesake = servers[request.name] ?? stopped[request.name] { throw nameIsTaken(by: namesake) }
-        // `Store.join` needs a private store on a node that has lost its disk.
+        // Skip the check for a private store, because `Store.join` needs such a store even on a node whose data
+        // directory was replaced.
         if mode != .private { try checkDisks(of: request) }
         var nodes: [(name: NodeName, id: NodeID, address: NodeAddress)] = []
         for name in request.nodes {
@@ -156,7 +162,8 @@ extension Kernel {
             createdAt: .max)
     }
 
-    /// The configuration of a new cluster, at the highest format level that its nodes have.
+    /// Returns the initial configuration of a new cluster, at the highest format level that all of its nodes have
+    /// adopted.
     func firstConfiguration(of members: [Member]) -> ClusterConfiguration {
         var configuration = ClusterConfiguration(members: members)
         configuration.formatLevel = FormatRules.commonLevel(of: members, in: roster)
@@ -164,9 +171,11 @@ extension Kernel {
         return configuration
     }
 
-    /// The identity of a first member, which follows from the cluster, its nodes and the member's own node. So a client
-    /// whose coordinator has failed can send the same request to another node, which then starts the same cluster and
-    /// no second one. With other nodes, all identities differ.
+    /// Derives the ID of an initial member from the cluster ID, the list of nodes and the member's own node.
+    ///
+    /// The derivation is deterministic, so a client whose coordinator has failed can send the same request to another
+    /// node, which then starts the same cluster rather than a second cluster. A different list of nodes yields
+    /// different IDs for all members.
     private static func uid(in cluster: ClusterID, of nodes: [NodeID], on node: NodeID) -> ServerUID {
         let words = [cluster.high, cluster.low] + (nodes + [node]).flatMap { [$0.high, $0.low] }
         func word(_ start: UInt64) -> UInt64 {
@@ -178,15 +187,16 @@ extension Kernel {
         return ServerUID(high: word(0), low: word(1))
     }
 
-    /// The member for a node that runs on a candidate disk goes to the current disk, as if the node were down. Throws if
-    /// that leaves no majority, or if this node can't coordinate the start.
+    /// Throws if so many of the requested nodes are candidates (nodes running on a data directory that the fleet has
+    /// not accepted) that no majority can start, or if this node is a candidate. A candidate's member is assigned to
+    /// the node's accepted data directory, as if the node were down.
     private func checkDisks(of request: ClientRequest.StartCluster) throws(FlotillaError) {
         let absent = request.nodes.filter { candidateUp(named: $0) != nil }
         if 2 * absent.count >= request.nodes.count {
             let reasons = absent.map(Eligibility.Obstacle.candidate.reason).joined(separator: "; ")
             throw FlotillaError(.clusterNotFormed, "no majority of \(request.name) can start: \(reasons)")
         }
-        // After this code, the client asks the node of another member.
+        // Use the code `unreachable`, which makes the client retry on another member's node.
         do { try checkOwnDisk() } catch { throw FlotillaError(.unreachable, error.message) }
     }
 
@@ -207,11 +217,12 @@ extension Kernel {
         progress(start.request.cluster)
     }
 
-    /// How long a member's node may take to answer before it is asked again. Its disk may be busy with a thousand other
-    /// starts.
+    /// How long the coordinator waits for a node's reply before resending the start request. The node's disk may be
+    /// busy creating a thousand other members.
     private static let startPatience = Duration.milliseconds(200)
 
-    /// Asks a member's node to start it. `checkStarts` asks nodes that are not connected yet.
+    /// Asks a member's node to start the member. Does nothing if the node is not connected or was asked recently;
+    /// `checkStarts` retries later.
     private func ask(_ member: Member, to request: PeerMessage.StartServer) {
         guard let peer = peersByID[member.nodeID], peer.isUp else { return }
         if let last = starts[request.cluster]?.askedAt[member.nodeID], now < last + Self.startPatience { return }
@@ -229,7 +240,7 @@ extension Kernel {
         progress(reply.cluster)
     }
 
-    /// The answer of a node that was invited to host a member of a running cluster.
+    /// Handles a node's reply to a request to host a member of a cluster that is already running.
     private func receiveLateStartReply(_ reply: PeerMessage.StartServerReply, from peer: Peer) {
         guard let server = servers[reply.cluster] else { return }
         guard let refusal = reply.refusal else {
@@ -237,16 +248,18 @@ extension Kernel {
             server.loggedRefusals[peer.name] = nil
             return
         }
-        // A busy node is asked again, so its member still counts as catching up.
+        // Don't record a `busy` error as a rejection. The node is asked again, so its member is still considered to be
+        // catching up.
         if refusal.code != .busy { logRefusal(of: server, on: peer, reason: refusal.message) }
         for member in server.members where member.peer === peer {
             memberWasRefused(member.uid, of: server, refusal)
-            // Other refusals may pass, for example once an old member on that node has learnt of its removal.
+            // Only `refused` counts against the copy to the new member. Other errors may be temporary, for example
+            // until an old member on that node learns of its removal.
             if refusal.code == .refused {
                 copyWasRefused(to: member.uid, of: server, reason: refusal.message, hasBegun: false)
             }
         }
-        // The other node knows that the start was given up, so what is left of the cluster here is deleted too.
+        // The other node knows that the cluster's creation was abandoned, so abandon the local member too.
         if refusal.code == .deleted { startWasGivenUp(reply.cluster, by: peer) }
     }
 
@@ -256,10 +269,10 @@ extension Kernel {
         starts[cluster]?.refusals[node] = nil
     }
 
-    // MARK: The end of a start
+    // MARK: Completing a start
 
-    /// Gives a start up if no majority is possible. Otherwise triggers the first election once all members' nodes that are
-    /// up have answered, or `startGrace` after a majority runs.
+    /// Advances a cluster start, and abandons it if no majority can start. Triggers the first election once a majority
+    /// is running, and either all reachable nodes have replied or `startGrace` has elapsed.
     func progress(_ cluster: ClusterID) {
         guard var start = starts[cluster] else { return }
         if start.isHopeless, !start.isResumed { return abandon(start, noMajority(for: start)) }
@@ -279,8 +292,8 @@ extension Kernel {
         starts[cluster] = start
     }
 
-    /// Answers the clients that have started a server's cluster, once it has a leader and a committed entry. Nothing can
-    /// give the start up then.
+    /// Responds to the clients that requested the cluster's start, once the cluster has a leader and a committed entry.
+    /// From then on the start can no longer be abandoned.
     func finishStartIfLed(_ server: HostedServer) {
         guard let start = starts[server.creation.clusterID], start.isElecting || start.isResumed,
             server.core.commitIndex > .zero, let leader = knownLeader(of: server)
@@ -296,7 +309,8 @@ extension Kernel {
         for ticket in start.tickets { respond(.clusterStarted(response), to: ticket) }
     }
 
-    /// Asks nodes again that have not answered, and ends starts whose deadline has passed.
+    /// Resends start requests to the nodes that have not started their member, and fails the starts whose deadline has
+    /// passed.
     func checkStarts() {
         if !waitingStarts.isEmpty { retryWaitingStarts() }
         for cluster in starts.keys.sorted() {
@@ -315,7 +329,8 @@ extension Kernel {
         }
     }
 
-    /// Ends a start whose deadline has passed.
+    /// Fails a start whose deadline has passed. The cluster is kept if it may still elect a leader, and is otherwise
+    /// abandoned.
     private func expire(_ start: ClusterStart) {
         if let server = servers[start.request.cluster], server.core.term == .zero,
             let obstacle = server.nameCheck?.obstacle
@@ -331,12 +346,14 @@ extension Kernel {
         return server.core.isRemoved || start.request.initial.member(server.uid) == nil
     }
 
-    /// Answers that the cluster has no leader yet. The cluster stays, since it may have one at any moment.
+    /// Responds with a timeout error to the clients of a start. The cluster is kept, because it may still elect a
+    /// leader.
     private func timeOut(_ start: ClusterStart) {
         starts[start.request.cluster] = nil
         if let server = servers[start.request.cluster], !start.isResumed || server.isStartUnanswered {
             server.isStartUnanswered = true
-            // Members of a new cluster wait long before they campaign on their own.
+            // Trigger an election now, because the members of a new cluster wait a long time before campaigning on
+            // their own.
             if !start.isElecting, server.core.leader == nil { step(server, .triggerElection) }
         }
         let error = FlotillaError(

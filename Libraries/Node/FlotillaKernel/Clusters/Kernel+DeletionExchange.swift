@@ -3,20 +3,21 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// How nodes tell each other which clusters were deleted. Every node is told, whether it is known to have had a member
-/// or not: the member may have been removed long ago, or its node may be down for weeks.
+/// Propagates cluster deletions between nodes. Every node is notified, even a node that is not known to host a member,
+/// because its member may have been removed long ago or the node may be offline for weeks.
 extension Kernel {
-    /// Whether a server was on this node and was deleted or lost.
+    /// Returns whether this node once hosted the member `server`, which is now deleted or in the `lost` state.
     package func wasHosted(_ server: ServerUID) -> Bool { lost[server] != nil || deletions.contains(server) }
 
-    /// Remembers the deletion of a server, here and in the write-ahead log.
+    /// Records the deletion of a member, both in memory and in the write-ahead log.
     func addTombstone(_ tombstone: Tombstone) {
         output.records.append(
             .serverDeleted(tombstone.uid, tombstone.clusterID, index: tombstone.index, term: tombstone.term))
         deletions.add(tombstone, .written, at: now)
     }
 
-    /// Remembers which history a deletion has ended.
+    /// Records the history ID of a deleted cluster in an additional tombstone, if the format level allows it. History
+    /// IDs distinguish copies of a cluster that have diverged through `server shrink`.
     func rememberHistory(of end: PeerMessage.DeletedCluster) {
         guard FormatRules(ownRow.level).storesHistories, let record = Tombstone(historyOf: end),
             !deletions.contains(record.uid)
@@ -35,7 +36,8 @@ extension Kernel {
                 continue
             }
             deletions.add(tombstone, unfinished.contains(tombstone.uid) ? .durable : .clean, at: now)
-            // Its last member went on alone after the deletion, and this node has a new member of it.
+            // A running member shows that the cluster survived this deletion, because one of its members continued
+            // alone through `server shrink`.
             if servers[tombstone.clusterID] != nil { deletions.markAlive(tombstone.clusterID) }
         }
         recoverLeftBehind()
@@ -43,7 +45,7 @@ extension Kernel {
 
     // MARK: Telling other nodes
 
-    /// Tells the other nodes of deletions that they have not confirmed.
+    /// Sends each running peer the cluster deletions that it has not acknowledged.
     func sendDeletions() {
         for peer in peers where peer.isUp { sendDeletions(to: peer) }
     }
@@ -53,9 +55,9 @@ extension Kernel {
         sendClusterEnds(of: peer.deletions.markDueAsSent(from: deletions, at: now), to: peer)
     }
 
-    /// Tells another node which of some clusters were deleted as a whole.
+    /// Sends `peer` the deletion records for those `clusters` that are known to be deleted.
     ///
-    /// - Returns: whether any was.
+    /// - Returns: whether any of the clusters is known to be deleted.
     @discardableResult
     func sendClusterEnds(of clusters: [ClusterID], to peer: Peer) -> Bool {
         guard deletions.count > 0 else { return false }
@@ -70,11 +72,12 @@ extension Kernel {
 
     // MARK: Messages from other nodes
 
-    /// Another node says that clusters were deleted. Apart from an entry in its own log, only this message deletes a
-    /// server with its cluster.
+    /// Handles a peer's report that clusters were deleted: deletes their local members, and acknowledges the deletions
+    /// that are durable. Apart from an `endOfLife` entry in a member's own log, only this message deletes a member
+    /// together with its cluster.
     func receiveClusterEnds(_ clusters: [PeerMessage.DeletedCluster], from peer: Peer) {
         guard peer.isUp else { return }
-        // These collections are nearly always empty.
+        // Building these collections for each message is cheap, because they are nearly always empty.
         let lostClusters = Set(lost.values.compactMap { $0.creation?.clusterID })
         let unreadClusters = Set(lost.values.filter(\.mayComeBack).compactMap { $0.creation?.clusterID })
         let stoppedServers = Dictionary(
@@ -85,8 +88,9 @@ extension Kernel {
         for end in clusters {
             if let server = servers[end.cluster] ?? stoppedServers[end.cluster] {
                 guard History(of: server.core).accepts(end) else {
-                    // The other node need not say this again. It may be to host a new member, and is asked to start one
-                    // once its list shows that it has none. So the cluster is not excluded before that.
+                    // The deletion does not apply to this member, but acknowledge it so that the peer stops resending
+                    // it. Don't call `exclude`: the peer may have to host a new member, and is invited only after its
+                    // list of clusters shows that the member is missing.
                     confirmed.append(end.cluster)
                     reportRefusedEnd(of: server, from: peer)
                     continue
@@ -98,18 +102,19 @@ extension Kernel {
                     continue
                 }
                 for member in server.members where member.peer === peer { step(server, .peerDown(member.uid)) }
-                // The other node does not host the cluster. If it counted as shared, both would send their lists again
-                // and again.
+                // Stop treating the cluster as shared with the peer, which no longer hosts it. Otherwise both nodes
+                // would keep resending their lists of clusters.
                 exclude(server, on: peer)
                 clusterEnded(end, server)
                 continue
             }
-            // Only the log of the unread server tells whether it has gone on alone. The other node repeats this, and
-            // the log may be readable then.
+            // Don't acknowledge the deletion while the member's log is unreadable, because only the log shows whether
+            // the member survived through `server shrink`. The peer resends the deletion, and the log may be readable
+            // by then.
             if unreadClusters.contains(end.cluster) { continue }
             if lostClusters.contains(end.cluster) { deleteLostServers(of: end.cluster, end) }
-            // Other nodes may still ask for a server that was deleted alone. They are told about the end of the whole
-            // cluster then.
+            // If only a member's deletion is recorded here, record the cluster's deletion too, so that nodes that still
+            // contact the member can be told about it.
             if deletions.lacksEnd(of: end.cluster) {
                 addTombstone(
                     Tombstone(uid: .random(using: &random), clusterID: end.cluster, index: end.index, term: end.term))
@@ -120,44 +125,47 @@ extension Kernel {
         if peer.features.confirmsDeletions, !confirmed.isEmpty { send(.deletionsHeard(confirmed), to: peer) }
     }
 
-    /// Whether a server believes a node that says that its cluster was deleted.
+    /// Returns whether `server` trusts a report from `peer` that its cluster was deleted.
     ///
-    /// It believes the nodes of members that it knows. Another node may mean an end after which a single member has
-    /// gone on alone. Any node is believed by a server that has nothing to lose, since it was removed or has not joined
-    /// yet, and by one that can reach none of the members that it knows: others may have replaced them.
+    /// A member normally trusts only the nodes of other known members, because other nodes may refer to a deletion that
+    /// the cluster survived through `server shrink`. A member trusts any node if it has nothing to lose (it was removed
+    /// or has not joined yet), or if all members that it knows are unreachable and may have been replaced.
     private func isBelieved(_ peer: Peer, by server: HostedServer) -> Bool {
         server.core.isRemoved || !server.core.hasBeenMember || isMemberNode(peer, of: server) || isForsaken(server)
     }
 
     private func reportRefusedEnd(of server: HostedServer, from peer: Peer) {
-        // The other node has released the name.
+        // Register the cluster in the catalogue again, because the peer has released the cluster's name.
         server.registeredEpoch = 0
         guard !server.hasRefusedEnd else { return }
         server.hasRefusedEnd = true
         output.events.append(.endRefused(server.creation.id, toldBy: peer.name))
     }
 
-    /// Whether a server has other members and the nodes of all of them are down.
+    /// Returns whether `server` knows no leader, and its cluster has other members whose nodes are all down.
     private func isForsaken(_ server: HostedServer) -> Bool {
         let others = server.core.configuration.members.filter { $0.uid != server.uid }
         return server.core.leader == nil && !others.isEmpty
             && !others.contains { peersByID[$0.nodeID]?.isUp == true }
     }
 
-    /// Whether a node hosts another member of a server's cluster, as far as the server knows.
+    /// Returns whether `peer` hosts another member of the cluster, according to the latest or the committed
+    /// configuration of `server`.
     func isMemberNode(_ peer: Peer, of server: HostedServer) -> Bool {
         let members = server.core.configuration.members + server.core.committedConfiguration.members
         return members.contains { $0.nodeID == peer.id && $0.uid != server.uid }
     }
 
-    // MARK: Forgetting
+    // MARK: Discarding tombstones
 
-    /// Forgets deletions that all nodes have confirmed, here and in the write-ahead log.
+    /// Discards the tombstones of deletions that all nodes have acknowledged, both in memory and in the write-ahead
+    /// log.
     func forgetDeletions() {
         let progress = peers.filter { $0.id?.isStandIn == false }.map(\.deletions)
         let heard = progress.map(\.heard).min() ?? deletions.nextNumber
         let told = progress.map(\.next).min() ?? deletions.nextNumber
-        // A deletion stays until the catalogue has released its name. If there are too many, the registrar takes that over.
+        // Keep each tombstone until the catalogue has released the cluster's name. If the limit forces a tombstone out
+        // earlier, queue the release in the registrar.
         let released = founding.usesCatalogue ? registrar.nextDeletion : .max
         for change in deletions.excess(from: released).compactMap(change(forDeleted:)) { registrar.inherit(change) }
         let dropped = deletions.advance(to: now, heard: min(heard, released), told: min(told, released)) { cluster in
@@ -168,9 +176,12 @@ extension Kernel {
         warnOfManyDeletions(heard: heard)
     }
 
-    /// Remembers when the last cluster was deleted whose end had to be forgotten too early. A node that has not heard
-    /// of such an end may come back with a member, and nobody would tell it. So this node refuses to host members of
-    /// unknown clusters that are older than that, unless their leader asks.
+    /// Records the deletion time of the latest cluster whose tombstone was discarded before all nodes had acknowledged
+    /// it.
+    ///
+    /// A node that missed such a deletion may return with a member of the deleted cluster, and would never learn of the
+    /// deletion. This node therefore rejects members of unknown clusters that were created before that time, unless the
+    /// request comes from a leader.
     ///
     /// - Parameter age: how long ago the cluster was deleted.
     private func noteDroppedEnd(_ age: Duration) {
@@ -193,7 +204,7 @@ extension Kernel {
 
     // MARK: Files
 
-    /// The job that removes the files of a deleted server has ended. If it failed, it is tried again.
+    /// Handles the result of the job that removes a deleted member's files. A failed removal is retried later.
     func removalEnded(of server: ServerUID, _ result: Result<StorageOutcome.Value, StorageError>) {
         if case .success = result { deletions.reached(.clean, server) } else { discarded.removalFailed(of: server) }
     }

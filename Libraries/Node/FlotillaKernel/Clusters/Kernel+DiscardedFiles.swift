@@ -2,10 +2,11 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The data of deleted servers, which the node keeps for `discardedDays` where there is room. Where the clocks of the
-/// fleet differ, the data is kept for longer and never for less.
+/// Retains the data of deleted members for `discardedDays`, as long as there is enough disk space. If the nodes' clocks
+/// disagree, the retention period is lengthened, never shortened.
 extension Kernel {
-    /// Holds what a deleted server has only in memory, until the job that removes its files saves both.
+    /// Keeps a deleted member's in-memory entries and metadata, so that the job that removes the member can save them
+    /// together with its files.
     func retainData(of server: HostedServer) {
         guard configuration.discardedDays > 0, server.core.lastIndex > .zero, !server.isCatalogue else { return }
         seal(server)
@@ -18,7 +19,8 @@ extension Kernel {
         discarded.retain(order, of: server.uid)
     }
 
-    /// The same for a lost server, which has only its files.
+    /// Arranges for the files of a deleted member in the `lost` state to be retained. Such a member has no entries in
+    /// memory.
     func retainData(of server: LostServer) {
         guard configuration.discardedDays > 0, let creation = server.creation, !server.isCatalogue else { return }
         let order = DiscardOrder(
@@ -27,7 +29,7 @@ extension Kernel {
         discarded.retain(order, of: server.uid)
     }
 
-    /// Reports whether a deleted server's data was kept.
+    /// Logs where a deleted member's data was retained, or why it was not retained.
     func reportDiscarded(_ server: ServerID, _ fate: DiscardedFiles.Fate) {
         switch fate {
         case .kept(let path): output.events.append(.dataKept(server, at: path, days: configuration.discardedDays))
@@ -35,8 +37,8 @@ extension Kernel {
         }
     }
 
-    /// Starts a job that removes data which was kept for long enough, or whose room is needed. Removals that have failed
-    /// are tried again.
+    /// Starts a job that removes retained data whose retention period has expired or whose disk space is needed. Also
+    /// retries failed removals of members' files.
     func tidyDiscards() {
         guard let failed = discarded.beginTidyingIfDue(at: now) else { return }
         for server in failed { start(.removeServer(keeping: nil), of: server, .removal) }

@@ -2,10 +2,11 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// How a node starts a member when another node asks for it: the coordinator of a new cluster, or a running cluster
-/// that lacks the member.
+/// Starts a member at the request of another node, which is either the coordinator of a new cluster or a node of a
+/// running cluster that lacks the member.
 extension Kernel {
-    /// Another node asks this one to host a member. It gets its answer once the member's record is durable.
+    /// Handles a peer's request to host a member. The reply is sent once the member's creation record is durable, or
+    /// immediately if the request is rejected.
     func start(_ request: PeerMessage.StartServer, for peer: Peer, correlation: UInt64) {
         do {
             let isNew = servers[request.cluster] == nil
@@ -26,17 +27,17 @@ extension Kernel {
         }
     }
 
-    /// Tells a leader about the old member that this node still hosts, where a new one was to be started. The old
-    /// member may not know that it was removed, since the nodes of all members that it knows are gone. The leader tells
-    /// it then.
+    /// Tells a leader about an old member that prevents a new member from starting on this node. The old member may
+    /// have missed its removal, because the nodes of all members that it knows have failed. The leader responds by
+    /// notifying it of the removal.
     private func sendBelief(of server: HostedServer, to peer: Peer) {
         send(
             .leaderships(PeerMessage.Leaderships(wantsAnswer: false, isLast: false, clusters: [server.belief])),
             to: peer)
     }
 
-    /// Tells another node that the requested member was deleted or lost here, so that a leader replaces it. The leader
-    /// may have done so before, and then lost that change of members again.
+    /// Tells `peer` that the requested member was deleted or is `lost` on this node, so that the leader replaces the
+    /// member. The report is repeated because an earlier replacement may have been overwritten before it was committed.
     private func sendLostMember(of request: PeerMessage.StartServer, to peer: Peer) {
         let members = request.joining.map { [$0.member] } ?? request.initial.members
         guard let uid = members.first(where: { $0.nodeID == identity.id })?.uid, wasHosted(uid) else {
@@ -50,7 +51,8 @@ extension Kernel {
         send(.startServerReply(reply), correlation: correlation, to: peer)
     }
 
-    /// The record of a new server is durable: everybody who has asked for the server gets an answer.
+    /// Replies to all nodes and clients that requested a new member. Called when the member's creation record has
+    /// become durable.
     func serverIsDurable(_ uid: ServerUID) {
         guard let tickets = durableStarts.removeValue(forKey: uid), let server = servers[uid] else { return }
         let cluster = server.creation.clusterID
@@ -61,7 +63,7 @@ extension Kernel {
             }
             replyToStart(cluster, refusal: nil, to: peer, correlation: ticket.correlation)
         }
-        // It may be waiting at the gate for this.
+        // Process the member again, because the name check before its first election may be waiting for this record.
         markDirty(server)
         startSucceeded(cluster, on: identity.id)
         progress(cluster)

@@ -4,14 +4,15 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// New servers on this node.
+/// Creates new members on this node.
 extension Kernel {
-    /// Makes this node's server of a new cluster, or of a member that joins a cluster. It exists for other nodes and
-    /// clients only once its record is durable; until then `durableStarts` has it.
+    /// Creates this node's member of a new cluster, or a member that joins an existing cluster. The member stays in
+    /// `durableStarts` until its creation record is durable, and must not be confirmed to other nodes or clients before
+    /// then.
     ///
-    /// - Returns: the server; the one that exists if the request was carried out before.
-    /// - Throws: `FlotillaError` if the node may not host the member, has another cluster of that name, or lacks the
-    ///   machine.
+    /// - Returns: the new member, or the existing member if the request is a retry.
+    /// - Throws: `FlotillaError` if the node may not host the member, has another cluster with the same name, or lacks
+    ///   the state machine.
     func createServer(_ request: PeerMessage.StartServer) throws(FlotillaError) -> HostedServer {
         let member = try memberHere(of: request)
         guard !request.name.isCatalogue || request.cluster == rosterBook.summary.latest.catalogue else {
@@ -35,7 +36,8 @@ extension Kernel {
             }
             if existing.uid == member.uid { return existing }
             guard isObsolete(existing, for: request.joining) else {
-                // A damaged server learns of its removal in a moment.
+                // Use the retryable code `busy` if the existing member is corrupted and awaits replacement, because it
+                // will soon learn of its removal.
                 throw FlotillaError(
                     awaitsReplacement(existing) ? .busy : .clusterExists,
                     "node \(identity.name) hosts another member of \(request.name)")
@@ -55,8 +57,8 @@ extension Kernel {
                 """)
         }
         if wasHosted(member.uid) {
-            // Not `deleted`: that code says that the whole start was given up, and the other nodes would delete their
-            // members too.
+            // Don't use the code `deleted`, which means that the whole start was abandoned and would make the other
+            // nodes delete their members too.
             throw FlotillaError(
                 .unknownServer, "member \(member.uid) was deleted on node \(identity.name), or is lost there")
         }
@@ -67,15 +69,17 @@ extension Kernel {
         return server
     }
 
-    /// Whether a server comes from another attempt to start the same cluster, and a leader of the winning attempt has told it
-    /// that it is no member. Two nodes that know different nodes plan different members. The server has promised nothing.
+    /// Returns whether `server` belongs to a competing attempt to start the same cluster, and was told by the winning
+    /// attempt's leader that it is not a member. Attempts differ if their coordinators know different nodes. The member
+    /// is still in term zero, so it can safely be replaced.
     private func isOfLosingStart(_ server: HostedServer, for request: PeerMessage.StartServer) -> Bool {
         server.core.isRemoved && server.core.term == .zero && !server.isStopped
             && !server.creation.initial.namesTheSame(as: request.initial)
     }
 
-    /// The error for a new cluster with the name of another one that has a server here. If that one is being deleted,
-    /// its name is free in a moment: other nodes may have finished the deletion already.
+    /// Returns the error for a new cluster whose name is used by the cluster of the local member `server`. The error is
+    /// the retryable `busy` if that cluster is being deleted, because other nodes may already have finished the
+    /// deletion.
     func nameIsTaken(by server: HostedServer) -> FlotillaError {
         let name = server.creation.clusterName
         guard server.core.endIndex == nil else {
@@ -108,13 +112,14 @@ extension Kernel {
         }
     }
 
-    /// Whether a server may be deleted because a new member of its cluster joins on this node. A leader adds such a
-    /// member only after the removal of the old one was committed. So its request proves the removal, unless the server
-    /// has seen a later term.
+    /// Returns whether `server` may be deleted to make way for a new member of the same cluster on this node. A leader
+    /// adds such a member only after committing the old member's removal, so the leader's request proves the removal
+    /// unless `server` has seen a later term.
     private func isObsolete(_ server: HostedServer, for joining: PeerMessage.StartServer.Joining?) -> Bool {
         guard let joining else { return false }
         if server.core.isRemoved { return true }
-        // Term zero means that the request comes from no leader. Its sender may be behind, and proves nothing.
+        // Term zero means that the sender is not a leader. Its configuration may be outdated, so the request does not
+        // prove the removal.
         guard joining.term > .zero else { return false }
         return server.core.committedConfiguration.member(server.uid) == nil && joining.term >= server.core.term
     }
@@ -145,9 +150,9 @@ extension Kernel {
         return server
     }
 
-    /// The request that asks another node to start a member of the same cluster.
+    /// Returns the message that asks another node to start a member of the same cluster as `creation`.
     ///
-    /// - Parameter joining: the member, if the cluster was started without it.
+    /// - Parameter joining: the member to start, if it is not part of the initial configuration.
     func startRequest(
         for creation: ServerCreation, joining: PeerMessage.StartServer.Joining? = nil
     ) -> PeerMessage.StartServer {
@@ -159,7 +164,8 @@ extension Kernel {
 }
 
 extension ClusterConfiguration {
-    /// Whether both name the same members. Their addresses may differ, since nodes move.
+    /// Returns whether both configurations have the same members, in the same order and roles. Addresses are ignored,
+    /// because a node's address can change.
     fileprivate func namesTheSame(as other: ClusterConfiguration) -> Bool {
         members.count == other.members.count
             && zip(members, other.members).allSatisfy { left, right in

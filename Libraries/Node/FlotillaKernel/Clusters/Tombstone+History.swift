@@ -1,13 +1,13 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// The record of a deletion has no field for a history. So a second record repeats the deletion, with a server UID that
-/// consists of a constant and the history.
+/// Stores the history ID of a deleted cluster, for which a tombstone has no field. A second tombstone repeats the
+/// deletion, and encodes a marker and the history ID in its member UID.
 extension Tombstone {
-    /// "history" as little-endian bytes.
+    /// The high word of the UID that marks a history tombstone: the ASCII string "history" in little-endian order.
     private static let historyMark: UInt64 = 0x0079_726f_7473_6968
 
-    /// Returns `nil` for a deletion without a history.
+    /// Creates the tombstone that stores the history ID of `end`, or returns `nil` if the deletion has no history ID.
     init?(historyOf end: PeerMessage.DeletedCluster) {
         guard let history = end.history else { return nil }
         let uid = ServerUID(high: Self.historyMark, low: history.rawValue)

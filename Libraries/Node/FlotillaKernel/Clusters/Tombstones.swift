@@ -3,20 +3,20 @@ import FlotillaConsensus
 import FlotillaStorage
 import FlotillaWire
 
-/// The deletions that a node remembers. Each has a record in the write-ahead log too.
+/// The deletions of members and clusters that a node remembers. Each deletion also has a record in the write-ahead log.
 ///
-/// - The end of a whole cluster is remembered until no other node has anything of the cluster, and longer while there
-///   are few.
-/// - A server that was deleted alone is remembered as long as its cluster, since its identity must not be used again.
-/// - A cluster that was never formed has no end that other nodes could confirm. A node with a member of it may ask for
-///   the others at any time, so it is remembered while there is room.
+/// - The deletion of a whole cluster is kept until all other nodes have acknowledged it, and longer while there are few
+///   tombstones.
+/// - The deletion of a single member is kept as long as its cluster, because the member ID must never be reused.
+/// - An abandoned cluster start has no deletion entry that other nodes could acknowledge, and a node with a leftover
+///   member may ask for the other members at any time. Its tombstone is therefore kept until `Limits.all` is exceeded.
 struct Tombstones {
     struct Limits {
-        /// The most clusters that are remembered.
+        /// The maximum number of deleted clusters that are remembered.
         var all: Int
-        /// So many clusters are remembered in any case.
+        /// The number of deleted clusters that are remembered even after all nodes have acknowledged the deletions.
         var least: Int
-        /// So long a cluster is remembered in any case.
+        /// The minimum time for which a deleted cluster is remembered, unless the limit `all` is exceeded.
         var time: Duration
     }
 
@@ -26,57 +26,64 @@ struct Tombstones {
         var since: Instant
     }
 
-    /// How far a deletion has got on the disk.
+    /// The progress of a deletion on disk.
     enum Stage: Comparable {
-        /// The write-ahead log has been given its record.
+        /// The deletion's record has been submitted to the write-ahead log, but is not durable yet.
         case written
-        /// The files are being removed early, because the record needs their disk space.
+        /// The member's files are being removed before the record is durable, because the write-ahead log needs their
+        /// disk space.
         case freeing
-        /// The record is durable.
+        /// The deletion's record is durable in the write-ahead log.
         case durable
-        /// The server's files are removed.
+        /// The member's files have been removed.
         case clean
     }
 
     private let limits: Limits
     private var records: [ServerUID: Record] = [:]
-    /// For each cluster that was deleted or never formed: the server whose record says so, and the cluster's number.
+    /// For each cluster that was deleted or whose start was abandoned: the key of its tombstone in `records`, and its
+    /// sequence number.
     private var gone: [ClusterID: (server: ServerUID, number: UInt64)] = [:]
-    /// The other deleted servers of each cluster. The cluster may go on.
+    /// For each cluster, the deleted members whose tombstones are not referenced by `gone`. The cluster itself may
+    /// still exist.
     private var single: [ClusterID: [ServerUID]] = [:]
-    /// The members on other nodes that were left behind by one on this node.
+    /// For each cluster, the members on other nodes that were excluded when `server shrink` made the local member the
+    /// only member.
     private(set) var leftBehind: [ClusterID: [Tombstone]] = [:]
-    /// The clusters in `gone`, the oldest record first. Some may have left `gone` since, or got another number.
+    /// The clusters in `gone`, oldest first. An element is stale if its cluster has since been removed from `gone` or
+    /// given a new sequence number.
     private var order: Deque<ClusterID> = []
-    /// The number of the first cluster in `order`. The others count up from it, and no number is used twice.
+    /// The sequence number of the first cluster in `order`. The following clusters are numbered consecutively, and
+    /// numbers are never reused.
     private var firstNumber: UInt64 = 0
-    /// Servers whose records the write-ahead log may drop.
+    /// The deleted members whose records the write-ahead log may now discard.
     private var settled: [ServerUID] = []
-    /// Servers without a record here whose files are not removed yet.
+    /// The deleted members whose tombstones were discarded from `records` before their files were removed.
     private var leaving: Set<ServerUID> = []
-    /// When the last cluster was deleted that had to be forgotten before all nodes knew, in nanoseconds since 1970.
+    /// The deletion time of the latest cluster whose tombstone was discarded before all nodes had acknowledged it, in
+    /// nanoseconds since 1970.
     private(set) var droppedAt: UInt64 = 0
-    /// The record in the write-ahead log that has this time.
+    /// The UID of the write-ahead log record that stores `droppedAt`.
     private var droppedRecord = ServerUID.none
     private var hasWarned = false
 
     init(_ limits: Limits) { self.limits = limits }
 
-    /// How many deleted servers are remembered.
+    /// The number of tombstones in `records`.
     var count: Int { records.count }
-    /// How many clusters are remembered that were deleted or never formed.
+    /// The number of remembered clusters that were deleted or whose start was abandoned.
     var endCount: Int { order.count }
 
-    /// Whether a server was deleted here.
+    /// Returns whether the member `server` is known to have been deleted on this node.
     func contains(_ server: ServerUID) -> Bool { records[server] != nil || leaving.contains(server) }
 
-    /// Whether a record of a deletion stands for a server.
+    /// Returns whether a deletion record in the write-ahead log refers to a member, rather than storing `droppedAt`.
     func isServerRecord(_ record: ServerUID) -> Bool { record != droppedRecord }
 
-    /// Whether a cluster was deleted, or never formed.
+    /// Returns whether `cluster` is known to be deleted, or its start is known to be abandoned.
     func isGone(_ cluster: ClusterID) -> Bool { gone[cluster] != nil }
 
-    /// The entry that ended a cluster.
+    /// Returns the index and term of the entry that deleted `cluster`, or `nil` if no such entry is known.
     func end(of cluster: ClusterID) -> PeerMessage.DeletedCluster? {
         guard let tombstone = gone[cluster].flatMap({ records[$0.server]?.tombstone }), tombstone.index > .zero else {
             return nil
@@ -86,12 +93,13 @@ struct Tombstones {
         return end
     }
 
-    /// Whether a server of a cluster was deleted here, and no entry is known that ended the cluster.
+    /// Returns whether a member of `cluster` was deleted on this node, but no entry that deleted the whole cluster is
+    /// known.
     func lacksEnd(of cluster: ClusterID) -> Bool {
         (gone[cluster] != nil || single[cluster] != nil) && end(of: cluster) == nil
     }
 
-    /// Whether some record of a cluster is not durable yet, so that a restart could forget it.
+    /// Returns whether any tombstone of `cluster` is not durable yet, and so could be lost in a crash.
     func mayForget(_ cluster: ClusterID) -> Bool {
         let servers = (gone[cluster].map { [$0.server] } ?? []) + (single[cluster] ?? [])
         return servers.contains { records[$0]?.stage ?? .durable < .durable }
@@ -103,20 +111,22 @@ struct Tombstones {
         let (uid, cluster) = (tombstone.uid, tombstone.clusterID)
         records[uid] = Record(tombstone: tombstone, stage: stage, since: now)
         if tombstone.isLeftBehind { leftBehind[cluster, default: []].append(tombstone) }
-        // Earlier releases recorded servers that were deleted alone as if their cluster had never been formed.
+        // If the cluster is already in `gone`, treat a tombstone without an index as the deletion of a single member.
+        // Earlier releases recorded such deletions in the same way as abandoned starts.
         guard tombstone.index > .zero || tombstone.isOfCluster && gone[cluster] == nil else {
             single[cluster, default: []].append(uid)
             return
         }
-        // A cluster that has gone on after an end may have ended again. After a start the last end can come first.
-        // Of two records for one end, the record with the history counts.
+        // Keep the deletion with the higher term. A cluster that survived one deletion may be deleted again, and
+        // recovery can return the tombstones in any order. Within a term, prefer the tombstone that has a history ID.
         if let known = end(of: cluster),
             (known.term, known.history == nil ? 0 : 1) > (tombstone.term, tombstone.history == nil ? 0 : 1)
         {
             single[cluster, default: []].append(uid)
             return
         }
-        // Under the number of an older record, other nodes may have been told of another end, or of none.
+        // Assign a new sequence number, so that this deletion is sent even to nodes that have acknowledged an older
+        // tombstone of the cluster.
         let number = nextNumber
         if let older = gone.updateValue((uid, number), forKey: cluster) {
             single[cluster, default: []].append(older.server)
@@ -124,7 +134,7 @@ struct Tombstones {
         order.append(cluster)
     }
 
-    /// A deletion has got further on the disk.
+    /// Records that the deletion of `server` has progressed to `stage`.
     mutating func reached(_ stage: Stage, _ server: ServerUID) {
         guard let known = records[server]?.stage else {
             if stage == .clean {
@@ -136,22 +146,25 @@ struct Tombstones {
         records[server]?.stage = max(known, stage)
     }
 
-    /// The servers whose deletions are not durable yet. Each server is returned once.
+    /// Returns the members whose deletion records are not durable yet, and advances them to `.freeing` so that each
+    /// member is returned only once.
     mutating func claimUnrecorded() -> [ServerUID] {
         let servers = records.filter { $0.value.stage == .written }.keys.sorted()
         for server in servers { reached(.freeing, server) }
         return servers
     }
 
-    /// A cluster lives although its end is remembered here: its last member went on alone before it heard of that end.
+    /// Stops treating `cluster` as deleted. Called when the cluster has survived its recorded deletion, because one
+    /// member continued alone through `server shrink` before learning of the deletion.
     mutating func markAlive(_ cluster: ClusterID) {
         guard let older = gone.removeValue(forKey: cluster) else { return }
         single[cluster, default: []].append(older.server)
     }
 
-    /// Removes the record of a member that was left behind, if the new one names another survivor.
+    /// Removes the tombstone of a member that `server shrink` has excluded, if `new` records a different surviving
+    /// member for it.
     ///
-    /// - Returns: whether there was one.
+    /// - Returns: whether a tombstone was removed.
     mutating func removeLeftBehind(toReplaceBy new: Tombstone) -> Bool {
         guard let old = records[new.uid]?.tombstone, old.isLeftBehind, old != new else { return false }
         leftBehind[old.clusterID]?.removeAll { $0 == old }
@@ -161,35 +174,38 @@ struct Tombstones {
 
     // MARK: Telling other nodes
 
-    /// The number that the next cluster gets.
+    /// The sequence number that the next deleted cluster will get.
     var nextNumber: UInt64 { firstNumber + UInt64(order.count) }
 
-    /// The first cluster with this number or a higher one.
+    /// Returns the first deleted cluster whose sequence number is at least `number`.
     func cluster(from number: UInt64) -> (number: UInt64, cluster: ClusterID)? {
         let place = number > firstNumber ? number - firstNumber : 0
         return place < UInt64(order.count) ? (firstNumber + place, order[Int(place)]) : nil
     }
 
-    // MARK: Forgetting
+    // MARK: Discarding tombstones
 
-    /// The clusters that the next `advance` forgets because there are too many, from a number on.
+    /// Returns the clusters that the next `advance` will discard to stay within the limit, omitting those with a
+    /// sequence number below `number`.
     func excess(from number: UInt64) -> some Sequence<ClusterID> {
         order.prefix(max(0, order.count - limits.all)).dropFirst(Int(clamping: number - min(number, firstNumber)))
     }
 
-    /// Forgets clusters that all nodes have confirmed, and the oldest ones if there are too many.
+    /// Discards the tombstones of clusters whose deletion all nodes have acknowledged, and the oldest tombstones if the
+    /// limit is exceeded.
     ///
     /// - Parameters:
-    ///   - heard: every node has confirmed the ends with lower numbers.
-    ///   - told: every node was at least told of the ends with lower numbers.
-    ///   - isAwaited: whether some node was told of a cluster's end and has not confirmed it.
-    /// - Returns: how long ago the last cluster was deleted that is forgotten although some node has not confirmed its
-    ///   end; `nil` if there is none.
+    ///   - heard: every node has acknowledged the deletions with lower sequence numbers.
+    ///   - told: the deletions with lower sequence numbers have been sent to every node.
+    ///   - isAwaited: returns whether some node was sent a cluster's deletion and has not acknowledged it.
+    /// - Returns: the age of the last deletion that was discarded without being acknowledged by all nodes, or `nil` if
+    ///   there was none.
     mutating func advance(
         to now: Instant, heard: UInt64, told: UInt64, isAwaited: (ClusterID) -> Bool = { _ in true }
     ) -> Duration? {
         var dropped: Duration?
-        // Each cluster is looked at once: those that stay in spite of their age go to the back.
+        // Bound the loop so that each cluster is examined once, because old tombstones that must be kept are moved to
+        // the back of the queue.
         for _ in 0..<order.count {
             guard let first = order.first else { break }
             guard let (server, number) = gone[first], number == firstNumber, let record = records[server] else {
@@ -197,8 +213,8 @@ struct Tombstones {
                 continue
             }
             let hasEnd = record.tombstone.index > .zero
-            // An unconfirmed end must not hold up the ends behind it, which may have been deleted or recovered in the
-            // same moment.
+            // Check each deletion after `heard` individually, so that one unacknowledged deletion does not delay later
+            // deletions of the same age.
             let isHeard = hasEnd && (firstNumber < heard || firstNumber < told && !isAwaited(first))
             if order.count > limits.all {
                 if !isHeard { dropped = now - record.since }
@@ -208,8 +224,9 @@ struct Tombstones {
             } else if isHeard, record.stage == .clean {
                 forget(first)
             } else if firstNumber < told || !hasEnd {
-                // A node does not confirm this one, its files can't be removed, or it has no end. It moves to the back,
-                // so that it holds up no others, and gets a new number, so that all nodes are told again.
+                // The tombstone must be kept: a node has not acknowledged it, the files are not removed, or it records
+                // an abandoned start. Move it to the back so that it blocks no others. Its new sequence number causes
+                // it to be resent to all nodes.
                 records[server]?.since = now
                 removeFirst()
                 gone[first] = (server, nextNumber)
@@ -221,14 +238,16 @@ struct Tombstones {
         return dropped
     }
 
-    /// Raises `droppedAt`, and returns the record that the new one replaces; `nil` if the time is not later.
+    /// Advances `droppedAt` to `time`, and returns the UID of the write-ahead log record that `record` supersedes.
+    /// Returns `nil` if `time` is not later than `droppedAt`.
     mutating func noteDropped(at time: UInt64, record: ServerUID) -> ServerUID? {
         guard time > droppedAt else { return nil }
         defer { (droppedAt, droppedRecord) = (time, record) }
         return droppedRecord
     }
 
-    /// Whether to warn that half of the limit is used. The next warning comes only after less than a quarter was.
+    /// Returns `true` once when the number of remembered clusters exceeds half of the limit. The warning is rearmed
+    /// when the number falls below a quarter of the limit.
     mutating func claimWarning() -> Bool {
         let isDue = endCount > limits.all / 2 && !hasWarned
         hasWarned = isDue || hasWarned && endCount >= limits.all / 4
@@ -242,7 +261,8 @@ struct Tombstones {
             (gone.removeValue(forKey: cluster).map { [$0.server] } ?? []) + (single.removeValue(forKey: cluster) ?? [])
         for server in servers {
             guard let record = records.removeValue(forKey: server) else { continue }
-            // While its files are there, the log must say what they are, and no other server may get its identity.
+            // Until the member's files are removed, keep its record in the write-ahead log, so that recovery recognizes
+            // the files and the member ID is not reused.
             if record.stage == .clean { settled.append(server) } else { leaving.insert(server) }
         }
     }
@@ -252,7 +272,7 @@ struct Tombstones {
         firstNumber += 1
     }
 
-    /// Takes the servers whose records the write-ahead log may drop.
+    /// Returns and clears the list of members whose deletion records the write-ahead log may discard.
     mutating func drainSettled() -> [ServerUID] {
         defer { settled.removeAll() }
         return settled

@@ -1,49 +1,55 @@
 import FlotillaConsensus
 
-/// How fast a server's machine applies entries. It decides how many the machine gets at once, and whether it is slow.
+/// Measures how fast a member's state machine applies entries, in order to size the batches of entries and to detect
+/// slow state machines.
 ///
-/// All machines of a node share one thread. So each gets about a millisecond at a time, and its other entries wait.
+/// All state machines of a node share one thread, so each runs for about a millisecond at a time while its remaining
+/// entries wait.
 struct ApplyPace {
-    /// After this time a machine gets no more entries in a turn.
+    /// The time after which a state machine receives no more entries in the current event loop turn.
     static let turnNanoseconds: UInt64 = 1_000_000
-    /// A machine is slow if it takes a tenth of such a period, and `slowEntryNanoseconds` for an entry on average.
+    /// The length of a measurement period, in nanoseconds. A state machine is slow if it runs for a tenth of the period
+    /// and averages at least `slowEntryNanoseconds` per entry.
     private static let periodLength: UInt64 = 10_000_000_000
     private static let slowEntryNanoseconds: UInt64 = 100_000
-    /// The most time that one call of a built-in machine counts for. A longer call most likely includes a pause of the
-    /// process.
+    /// The maximum duration that is recorded for one call of a built-in state machine. A longer call most likely
+    /// includes a pause of the process.
     private static let longestProvenCall: UInt64 = 100_000_000
 
-    /// How many entries the machine gets in its next call. It begins low, and at most doubles with each call.
+    /// The number of entries that the state machine receives in its next call. Starts at 1, and at most doubles with
+    /// each call.
     private(set) var entriesPerCall = 1
-    /// How many single entries in a row were not timed.
+    /// The number of consecutive single-entry calls that were not timed.
     private var untimed: UInt8 = 0
-    /// The average time of an entry in the last call. Entries that are not timed count as this.
+    /// The average time per entry in the last timed call. Also used as the estimate for entries that are not timed.
     private(set) var entryNanoseconds: UInt32 = 0
     private var periodStart: Instant?
     private var periodNanoseconds: UInt64 = 0
     private var periodEntries: UInt64 = 0
-    /// The average time of an entry in the last period; 0 unless the machine was slow.
+    /// The average time per entry in the last measurement period if the state machine was slow in that period, or
+    /// otherwise 0.
     private var slowAverage: UInt64 = 0
 
-    /// Whether the entries of the last calls have taken so long that few fit into a turn.
+    /// Whether recent entries took so long that fewer than 32 entries are applied per call.
     var isSlowNow: Bool { entriesPerCall < 32 }
 
-    /// Whether to apply a single entry without timing it. Reading the clock takes a fifth as long as a quick entry, so
-    /// a quick machine is timed for one in eight.
+    /// Returns whether the next single entry should be applied without timing it. Reading the clock adds about 20% to
+    /// the cost of a fast entry, so a fast state machine is timed for only one entry in eight.
     mutating func skipsTiming() -> Bool {
         untimed = isSlowNow ? 0 : (untimed + 1) % 8
         return untimed > 0
     }
 
-    /// Whether a call has taken long, and far longer than the one before.
+    /// Returns whether a call of the state machine took at least 20 ms, and at least 20 times as long per entry as the
+    /// previous call.
     func isStall(entries: Int, nanoseconds: UInt64) -> Bool {
         nanoseconds >= max(20 * Self.turnNanoseconds, 20 * UInt64(entries) * UInt64(entryNanoseconds))
     }
 
-    /// Notes how long a call of the machine has taken.
+    /// Records the duration of one call of the state machine, and adjusts `entriesPerCall`.
     ///
-    /// - Parameter isProven: whether the machine is one that ships. Any other may become slow at any time, so its calls
-    ///   stay short.
+    /// - Parameter isProven: whether the state machine is built in. An application's state machine may become slow at
+    ///   any time, so it receives fewer entries per call.
     mutating func note(entries: Int, nanoseconds: UInt64, isProven: Bool) {
         let fitting = Int(clamping: Self.turnNanoseconds * UInt64(entries) / max(nanoseconds, 1))
         entriesPerCall = max(1, min(fitting, 2 * entriesPerCall, isProven ? 8_192 : 64))
@@ -52,9 +58,10 @@ struct ApplyPace {
         periodEntries += UInt64(entries)
     }
 
-    /// Ends the period if it is over.
+    /// Starts a new measurement period if the current period has elapsed.
     ///
-    /// - Returns: the average time of an entry in nanoseconds, if the machine has become slow in it.
+    /// - Returns: the average time per entry in nanoseconds if the state machine has just become slow, or otherwise
+    ///   `nil`.
     mutating func endPeriodIfDue(at now: Instant) -> UInt64? {
         let start = periodStart ?? now
         periodStart = start
@@ -66,7 +73,8 @@ struct ApplyPace {
         return isSlow && !wasSlow ? average : nil
     }
 
-    /// The average time of an entry in nanoseconds; `nil` unless the machine was slow a moment ago.
+    /// Returns the average time per entry in nanoseconds if the state machine was slow in a recent measurement period,
+    /// or otherwise `nil`.
     func slowAverage(at now: Instant) -> UInt64? {
         guard slowAverage > 0, let periodStart, now.nanoseconds < periodStart.nanoseconds + 2 * Self.periodLength else {
             return nil

@@ -2,22 +2,24 @@ import DequeModule
 import FlotillaConsensus
 import FlotillaWire
 
-/// Measures the time from when the leader appends a command until the command is applied. The commands of one turn
-/// share a timestamp.
+/// Measures the time from when the leader appends a command until the command is applied. Commands that are appended in
+/// the same event loop turn share a timestamp.
 struct CommitLatencyTimer {
-    /// Further notes are not kept: a leader that commits nothing for that long has worse trouble than its latency.
+    /// The maximum number of stored timestamps. Further commands are not measured, because a leader with such a backlog
+    /// has worse problems than latency.
     private static let notesMax = 4_096
 
     private typealias Note = (last: LogIndex, count: Int, at: Instant)
 
-    /// Mostly there is one note at most. So the newest is stored by itself, and the queue is seldom fetched from memory.
+    /// The newest timestamp. It is stored inline because there is usually at most one, so the `older` queue rarely
+    /// causes a cache miss.
     private var newest: Note?
     private var older: Deque<Note> = []
     private var hasOlder = false
     /// The latency of the command that was applied last, in nanoseconds.
     private(set) var latest: UInt64 = 0
 
-    /// Notes when commands were appended.
+    /// Records that `count` commands, ending at index `last`, were appended at `now`.
     mutating func appended(through last: LogIndex, count: Int, at now: Instant) {
         guard let before = newest else { return newest = (last, count, now) }
         if before.at == now {
@@ -29,7 +31,7 @@ struct CommitLatencyTimer {
         }
     }
 
-    /// Records the latency of commands that are applied now.
+    /// Adds the latencies of the commands up to `index`, which have just been applied, to `histogram`.
     mutating func applied(through index: LogIndex, at now: Instant, into histogram: inout NamedHistogram) {
         while let note = hasOlder ? older.first : newest, note.last <= index {
             if hasOlder {
@@ -43,9 +45,9 @@ struct CommitLatencyTimer {
         }
     }
 
-    /// Frees memory that a burst of commands has needed.
+    /// Frees the queue's storage, which may have grown during a burst of commands, if the queue is empty.
     mutating func releaseSpareMemory() { if !hasOlder { older = [] } }
 
-    /// Forgets all notes, since the server does not lead any more.
+    /// Discards all timestamps. Called when the member loses leadership.
     mutating func reset() { (newest, older, hasOlder) = (nil, [], false) }
 }

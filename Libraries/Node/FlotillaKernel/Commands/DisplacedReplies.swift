@@ -1,9 +1,10 @@
 import FlotillaWire
 
-/// Clients whose commands another leader's entries have displaced. They wait until something is committed at the index.
+/// The clients whose commands were overwritten by another leader's entries. Each client waits until some entry is
+/// committed at its command's index.
 ///
-/// A displaced command may still be applied: it may live on in another member's log, and a later leader may bring it
-/// back, as long as nothing is committed at its index (Ongaro and Ousterhout 2014, figure 8).
+/// An overwritten command may still be applied. It may survive in another member's log, and a later leader may restore
+/// it as long as nothing is committed at its index (Ongaro and Ousterhout 2014, figure 8).
 struct DisplacedReplies {
     /// A client, with the index and the term of its command's entry.
     struct Waiter {
@@ -12,14 +13,15 @@ struct DisplacedReplies {
         var waiter: PendingReplies.Waiter
     }
 
-    /// In ascending order of their indexes.
+    /// The waiting clients, in ascending order of their commands' indexes.
     private var waiters: [Waiter] = []
 
     var isEmpty: Bool { waiters.isEmpty }
 
-    /// Adds clients, in ascending order of their indexes.
+    /// Adds waiting clients, and keeps the list sorted by index.
     mutating func add(_ displaced: [Waiter]) {
-        // A log that is truncated often can displace an index twice. The later client stands behind the earlier one.
+        // Repeated truncations can overwrite the same index twice. The sort is stable, so the later client stays after
+        // the earlier client.
         waiters = (waiters + displaced).sorted { $0.index < $1.index }
     }
 

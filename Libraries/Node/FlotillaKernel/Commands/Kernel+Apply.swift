@@ -5,12 +5,12 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Applies committed entries to the machines.
+/// Applies committed entries to the state machines.
 extension Kernel {
-    /// Applies committed entries, up to a limit for this turn. Those that are not in memory are read from segments
-    /// first.
+    /// Applies committed entries to the member's state machine, up to the limit for one event loop turn. Entries that
+    /// are not in memory are first read from segments.
     ///
-    /// - Returns: whether more can be applied at once.
+    /// - Returns: whether more entries are ready to be applied.
     func applyCommitted(_ server: HostedServer) -> Bool {
         guard server.failure == nil, server.hasMachine else { return false }
         let target = lastToApply(of: server)
@@ -20,7 +20,8 @@ extension Kernel {
             return false
         }
         let first = server.applied.next
-        // Effects of entries that may have been applied before the restart are skipped run by run, so a run ends there.
+        // Stop the batch at the last entry that may have been applied before the restart. The effects of such entries
+        // are skipped, and that decision is made per batch.
         let effectsSkippedThrough = server.effectsSkippedThrough
         var end = first <= effectsSkippedThrough ? min(target, effectsSkippedThrough) : target
         let isCompared = isCompared(server)
@@ -29,7 +30,8 @@ extension Kernel {
             readForReplay(of: server, through: end)
             return false
         }
-        // What is asked of a node before its member has joined is not for that member, so the run ends there.
+        // Stop the batch at the entry that adds this member, because effects that earlier entries address to this node
+        // are not meant for this member.
         let joined = server.isPlain ? nil : entryOfJoining(server, in: slices(of: server, from: first, through: last))
         if let joined { last = min(last, joined) }
         var effects = Effects()
@@ -56,7 +58,8 @@ extension Kernel {
         return server.applied < target && hasMoreToApply(server)
     }
 
-    /// Whether there is time to apply entries, and room for their replies. If not, the server waits for that.
+    /// Returns whether the event loop has time to apply entries and there is memory for their replies. If not,
+    /// schedules `server` to continue when the missing resource is available.
     @inline(__always)
     private func mayApplyNow(_ server: HostedServer) -> Bool {
         guard answerBudget.admitsReplies(of: server.flow) else {
@@ -68,24 +71,28 @@ extension Kernel {
         return false
     }
 
-    /// Carries out the effects of applied entries, and does what has waited for these entries.
+    /// Executes the effects of newly applied entries, and resumes the reads and other work that were waiting for these
+    /// entries.
     private func followUp(_ effects: Effects, of server: HostedServer) {
-        // Before the effects: their messages go to clients that were heard before their sessions were known here.
+        // Attach clients before executing effects, so that messages reach the clients whose keep-alives arrived before
+        // their sessions were applied.
         if !server.sessions.earlyKeepAlives.isEmpty { attachEarlyClients(of: server) }
         answerReads(of: server)
         if server.machine.hasAux { tellAux(.applied, of: server) }
         issue(effects, of: server)
         rejectAbandonedReplies(of: server)
-        // A machine that has just failed will not send its late replies.
+        // Reject the commands that are waiting for a deferred reply, because a failed state machine will never send
+        // these replies.
         if let failure = server.failure { rejectLateReplies(of: server, refusalOfPending(by: server, failure)) }
         if server.isVersionUndecided { raiseVersion(of: server) }
         notifySessionMonitors(of: server)
         releaseMemory(of: server)
     }
 
-    /// Passes entries to `apply`, a few at a time, until the machine has had its time of this turn or has halted.
+    /// Passes entries to `apply` in small batches, until all are applied, the state machine has used up its time for
+    /// this event loop turn, or the member has halted.
     ///
-    /// - Returns: how many nanoseconds that has taken.
+    /// - Returns: the elapsed time in nanoseconds.
     private func applyForOneTurn(
         from first: LogIndex, through last: LogIndex, to server: HostedServer, _ apply: (ByteBuffer) -> Void
     ) -> UInt64 {
@@ -116,19 +123,21 @@ extension Kernel {
         return spent
     }
 
-    /// Whether there are entries to apply for which no read from segments is under way.
+    /// Returns whether `server` has committed entries to apply, and is not waiting for a read from segments.
     func hasMoreToApply(_ server: HostedServer) -> Bool {
         server.failure == nil && !server.isStopped && server.hasMachine && !server.segmentReads.isReplaying
             && server.applied < lastToApply(of: server)
     }
 
-    /// The last committed entry that is in the table, or the end of the cluster if that comes first.
+    /// Returns the last index that may be applied: the last committed entry in the local log, or the entry that deletes
+    /// the cluster if that entry comes first.
     private func lastToApply(of server: HostedServer) -> LogIndex {
         let last = min(server.core.commitIndex, server.table.lastIndex)
         return min(last, server.core.endIndex ?? last)
     }
 
-    /// The last of the next entries that are in memory or were read from segments; `nil` if they must be read first.
+    /// Returns the last index, at most `end`, up to which the next entries to apply are in memory. Returns `nil` if the
+    /// entries must first be read from segments.
     private func lastAtHand(of server: HostedServer, through end: LogIndex) -> LogIndex? {
         let first = server.applied.next
         if server.table.contains(first) {
@@ -142,7 +151,8 @@ extension Kernel {
         return min(region.last, end)
     }
 
-    /// Reads entries that are at hand, as far as they are stored back to back, and moves `next` behind them.
+    /// Returns the longest contiguously stored run of in-memory entries that starts at `next`, and advances `next` past
+    /// the run.
     private func readEntries(of server: HostedServer, from next: inout LogIndex, through last: LogIndex) -> ByteBuffer {
         guard server.table.contains(next) else {
             defer { next = last.next }
@@ -153,7 +163,7 @@ extension Kernel {
         return run.bytes
     }
 
-    /// All entries of a range that is at hand.
+    /// Returns the encoded entries from `first` through `last`, which must all be in memory.
     private func slices(of server: HostedServer, from first: LogIndex, through last: LogIndex) -> [ByteBuffer] {
         var slices: [ByteBuffer] = []
         var next = first
@@ -167,7 +177,8 @@ extension Kernel {
         let first = server.applied.next
         var collected: Replies?
         if isAwaited || isCompared {
-            // The kernel gives up its own reference, so that the memory is filled in place and not copied.
+            // Move the buffer out of the kernel, so that it is uniquely referenced and is filled without a
+            // copy-on-write.
             swap(&collected, &replies)
             if isCompared { server.comparison.replies.begin(at: first, server.machineVersion) }
             collected?.begin(keepsReplies: isAwaited, continuing: server.comparison.replies.checksum)
@@ -189,9 +200,10 @@ extension Kernel {
         replies = consume filled
     }
 
-    /// Those effects that this server is to carry out.
+    /// Returns the subset of `effects` that this member must execute.
     ///
-    /// - Parameter areSkipped: whether their entries may have been applied before a restart.
+    /// - Parameter areSkipped: whether the entries may have been applied before a restart, in which case only
+    ///   repeatable effects are returned.
     private func due(_ effects: Effects, of server: HostedServer, areSkipped: Bool) -> Effects {
         var due = Effects()
         for effect in effects.list where !areSkipped || effect.isRepeatable {

@@ -4,14 +4,19 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The leader reads each command before it appends it, and marks the entry. So the meaning of a log does not depend on the
-/// code that replays it: a member that can't read a marked entry halts, and never skips it.
+/// Validates commands on the leader. The leader decodes each command before appending it, and marks the entry as
+/// checked.
+///
+/// A member that cannot decode a marked entry halts instead of skipping the entry, so the meaning of a log does not
+/// depend on the code that replays it.
 extension Kernel {
-    /// How a leader checks the commands that it appends next.
+    /// The parameters with which a leader validates and marks the commands that it appends next.
     struct CommandCheck {
-        /// The version that the cluster runs at the end of the log, if `isVersionKnown`.
+        /// The state machine version in effect at the end of the log. Valid only if `isVersionKnown(to:)` returns
+        /// `true`.
         var version: MachineVersion
-        /// The mark of their entries; 0 while the cluster's format level has none.
+        /// The header value that marks an entry as checked at `version`, or 0 if the cluster's format level does not
+        /// support marks.
         var mark: UInt16
     }
 
@@ -21,8 +26,11 @@ extension Kernel {
         return CommandCheck(version: version, mark: marks ? EntryHeader.mark(checkedAt: version) : 0)
     }
 
-    /// Whether a leader knows the version at the end of its log. An entry of an earlier term that is not applied yet may
-    /// raise it. If that goes beyond this code, the marks name another version than the cluster runs, and count as none.
+    /// Returns whether a leader knows the state machine version in effect at the end of its log. An unapplied entry
+    /// from an earlier term may still raise the version.
+    ///
+    /// A leader that already runs the highest version that it supports need not wait. If the version is raised further,
+    /// the leader's marks name the wrong version and are ignored.
     func isVersionKnown(to server: HostedServer) -> Bool {
         server.appliedTerm == server.core.term
             || max(server.machineVersion, server.proposedVersion) >= highestVersion(of: server)
@@ -32,7 +40,8 @@ extension Kernel {
         registry.versions(of: server.creation.machine)?.upperBound ?? 0
     }
 
-    /// Why a leader does not append a command; `nil` if it can read it.
+    /// Returns the error with which the leader rejects a command that it cannot decode at `version`, or `nil` if the
+    /// command is valid.
     func refusal(ofCommand command: ByteBuffer, at version: MachineVersion, by server: HostedServer) -> FlotillaError? {
         do { try server.machine.check(command, at: version) } catch {
             return unreadable(command, because: error, by: server)
@@ -40,7 +49,8 @@ extension Kernel {
         return nil
     }
 
-    /// The error for a command that the version of the cluster can't read.
+    /// Returns the error for a command that the cluster's state machine version cannot decode: `unsupported` if a later
+    /// version can decode it, and otherwise `malformed`.
     func unreadable(_ command: ByteBuffer, because reason: WireError?, by server: HostedServer) -> FlotillaError {
         let highest = highestVersion(of: server)
         guard server.machine.canRead(command, at: highest) else {
@@ -56,8 +66,9 @@ extension Kernel {
             """)
     }
 
-    /// The errors for those items of a `commands` frame that the machine traps on, or that need room which is not there. The
-    /// keys are their offsets.
+    /// Returns the errors for the commands in a `commands` frame that make the state machine trap during decoding, or
+    /// that would grow the state beyond the free memory or disk space. The keys are the commands' byte offsets in
+    /// `items`.
     @inline(never)
     func refusals(
         in items: ByteBuffer, count: Int, at version: MachineVersion, of server: HostedServer, on link: Link
@@ -83,7 +94,7 @@ extension Kernel {
         return refusals
     }
 
-    /// The items of a frame, up to the first that is broken.
+    /// Splits the items of a `commands` frame into commands, and stops at the first malformed item.
     private static func commands(
         in items: ByteBuffer, count: Int
     ) -> [(offset: Int, session: CommandPrefix.Session?, bytes: ByteBuffer)] {
@@ -103,7 +114,7 @@ extension Kernel {
         return commands
     }
 
-    /// The positions of those commands that the machine traps on when it reads them.
+    /// Returns the positions in `commands` of the commands that make the state machine trap when it decodes them.
     func trapping(commands: [ByteBuffer], at version: MachineVersion, of server: HostedServer) -> [Int] {
         let highest = highestVersion(of: server)
         return trapping(among: commands, of: server) { machine, _, command in
@@ -112,7 +123,8 @@ extension Kernel {
         }
     }
 
-    /// Counts the commands that a server has skipped. It logs them each time their number has doubled.
+    /// Counts the commands that `server` has skipped because it could not decode them. Logs a message each time the
+    /// total reaches a power of two.
     func noteSkipped(_ skipped: [(index: LogIndex, reason: WireError)], by server: HostedServer) {
         for (index, reason) in skipped {
             server.counters.skippedCommands += 1

@@ -5,15 +5,17 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Rejects commands because of the server's role or state, and writes the rejection frames. For backpressure, see
+/// Rejects commands because of the member's role or state, and writes the rejection frames. For backpressure, see
 /// `Kernel+FullDiskAndMemoryRefusals`.
 extension Kernel {
-    /// Why a server can't append anything for clients, whether there is room or not; `nil` if it can.
+    /// Returns an error if `server` cannot append entries for clients because it is not the leader, is transferring
+    /// leadership, or its cluster is being deleted. Does not check memory or disk space.
     func refusalOfEntries(by server: HostedServer) -> FlotillaError? {
         server.core.leadsUndisturbed() ? nil : reasonToRefuseEntries(by: server)
     }
 
-    /// Not inlined, because the compiler copies the whole core for these checks.
+    /// The slow path of `refusalOfEntries(by:)`. Not inlined, because the compiler copies the whole Raft state for
+    /// these checks.
     @inline(never)
     private func reasonToRefuseEntries(by server: HostedServer) -> FlotillaError? {
         guard server.core.role == .leader else { return notLeader(server) }
@@ -28,25 +30,28 @@ extension Kernel {
         return server.core.endIndex == nil ? nil : beingDeleted(server)
     }
 
-    /// Why a server takes no commands, whether there is room or not; `nil` if it does.
+    /// Returns an error if the role or state of `server` prevents it from accepting commands, or otherwise `nil`. Does
+    /// not check memory or disk space.
     func refusalOfCommands(by server: HostedServer) -> FlotillaError? {
         refusalOfClients(by: server) ?? (isVersionKnown(to: server) ? nil : versionIsUnknown(server))
     }
 
-    /// Why a server takes neither commands nor new sessions; `nil` if it does.
+    /// Returns an error if `server` can accept neither commands nor new sessions, or otherwise `nil`.
     func refusalOfClients(by server: HostedServer) -> FlotillaError? {
         if server.core.role == .leader, let refusal = refusalOfHalted(server) { return refusal }
         if let refusal = refusalOfEntries(by: server) { return refusal }
         return isStopping ? FlotillaError(.shuttingDown, "node \(identity.name) is stopping") : nil
     }
 
-    /// The error for commands that a new leader can't check yet. Clients send them again.
+    /// Returns the retryable error for commands that a new leader cannot validate yet, because it does not know the
+    /// state machine version.
     func versionIsUnknown(_ server: HostedServer) -> FlotillaError {
         FlotillaError(
             .busy, "\(server.creation.id) has just become leader, and does not know its state machine version yet")
     }
 
-    /// Why a leader whose machine has failed takes no commands; `nil` if the machine works.
+    /// Returns the error with which a leader rejects commands after its state machine has failed, or `nil` if the state
+    /// machine has not failed.
     func refusalOfHalted(_ server: HostedServer) -> FlotillaError? {
         guard let failure = server.failure else { return nil }
         let error = halted(server, failure)
@@ -54,8 +59,9 @@ extension Kernel {
         return FlotillaError(.transferring, "\(error.message); another member will become leader")
     }
 
-    /// Whether another member may serve in place of a leader whose machine has failed: the cause is on this node, and
-    /// not all others were asked in vain to lead.
+    /// Returns whether another member may be able to take over from a leader whose state machine has failed. That
+    /// requires a failure that is local to this node, and another voter to which a leadership transfer has not already
+    /// failed.
     private func mayBeServedByOthers(_ server: HostedServer) -> Bool {
         server.isFailureLocal && !server.handover.isExhausted(.cannotServe)
             && server.core.configuration.voters.count > 1
@@ -72,7 +78,8 @@ extension Kernel {
         FlotillaError(.halted, "the state machine of \(server.creation.id) has failed \(failure)")
     }
 
-    /// Rejects all commands of a frame before anything is looked at.
+    /// Rejects all commands in the body of a `commands` frame with `error`, without looking up the member or decoding
+    /// the commands.
     func refuseCommands(_ body: ByteBuffer, _ error: FlotillaError, on link: Link) throws(WireError) {
         var head = WireReader(body)
         let uid: ServerUID = try head.identifier()
@@ -84,7 +91,7 @@ extension Kernel {
         try refuse(head.rest, count: count, server: uid, error, on: link)
     }
 
-    /// Rejects all commands of a frame. None of them was appended.
+    /// Rejects the `count` commands in `items` with `error`. None of the commands may have been appended.
     func refuse(
         _ items: ByteBuffer, count: Int, server: ServerUID, _ error: FlotillaError, on link: Link
     ) throws(WireError) {
@@ -99,7 +106,7 @@ extension Kernel {
         reject(correlations, server: server, error, on: link)
     }
 
-    /// Rejects some commands or queries, in one frame.
+    /// Sends one frame that rejects the commands or queries with the given correlation IDs.
     func reject(_ correlations: [UInt64], server: ServerUID, _ error: FlotillaError, on link: Link) {
         guard !correlations.isEmpty else { return }
         let rejections = Rejections(server: server, error: error, correlations: correlations)
@@ -107,7 +114,8 @@ extension Kernel {
         markDirty(link)
     }
 
-    /// Rejects commands that were appended here, and stops counting them as open on their connections.
+    /// Rejects commands that this member has appended, and subtracts them from their connections' counts of outstanding
+    /// commands.
     func reject(_ waiters: [PendingReplies.Waiter], by server: HostedServer, _ error: FlotillaError) {
         var rest = waiters[...]
         while let first = rest.first {

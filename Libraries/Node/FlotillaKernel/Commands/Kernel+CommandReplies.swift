@@ -4,9 +4,10 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Sends the machines' replies to the clients that wait for them.
+/// Sends the replies of state machines to the waiting clients.
 extension Kernel {
-    /// Answers the clients of the entries from `first` on. Consecutive replies on one connection share a frame.
+    /// Sends the replies to the entries starting at `first` to their clients. Consecutive replies on one connection
+    /// share a frame.
     func reply(_ replies: borrowing Replies, from first: LogIndex, for server: HostedServer) {
         var offset = 0
         let count = replies.ends.count
@@ -32,7 +33,8 @@ extension Kernel {
             while let next = refused.first, next.position < offset { refused.removeFirst() }
             if let refusal = refused.first, refusal.position == offset {
                 let error = error(for: refusal.refusal, of: first + offset, by: server)
-                // When a session ends, thousands are refused for the same reason: they share a frame.
+                // Combine consecutive rejections with the same reason into one frame, because an expired session can
+                // cause thousands of them.
                 var correlations = [waiter.correlation]
                 offset += 1
                 refused.removeFirst()
@@ -63,7 +65,8 @@ extension Kernel {
                     writeResult(replies, at: offset, index: index, correlation: correlation, into: &buffer)
                     offset += 1
                     written += 1
-                    // A frame ends when it has grown long, or would with the next reply.
+                    // Finish the frame if the next reply would make it too long, is a rejection, is deferred, or
+                    // belongs to another connection.
                     guard offset < count,
                         buffer.writerIndex - start + replies.length(at: offset) < Limits.appendBytes,
                         refused.first.map({ $0.position != offset }) ?? true, !withheld.begins(at: offset),
@@ -86,7 +89,8 @@ extension Kernel {
         return CommandPrefix.session(in: command) != nil
     }
 
-    /// Why the machine has no reply to the command at an index, which was just applied.
+    /// Returns the error to send for the just-applied command at `index`, for which the state machine produced no
+    /// reply.
     private func error(
         for refusal: Replies.Refusal, of index: LogIndex, by server: HostedServer
     ) -> FlotillaError {
@@ -139,10 +143,11 @@ extension Kernel {
 }
 
 extension ArraySlice<(position: Int, index: LogIndex)> {
-    /// Whether the next element is for this position.
+    /// Returns whether the slice's first element has the given `position`.
     fileprivate func begins(at position: Int) -> Bool { first.map { $0.position == position } ?? false }
 
-    /// The index that is noted for a position; `nil` if there is none. Positions must not fall from call to call.
+    /// Discards the elements before `position`, and returns the log index stored for `position`, or `nil` if there is
+    /// none. `position` must not decrease between calls.
     fileprivate mutating func remove(_ position: Int) -> LogIndex? {
         guard !isEmpty else { return nil }
         while let next = first, next.position < position { removeFirst() }

@@ -4,7 +4,7 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Takes commands from clients into the leader's log.
+/// Receives commands from clients, and appends them to the leader's log.
 extension Kernel {
     /// Handles a `commands` frame from a client.
     func receiveCommands(_ body: ByteBuffer, on link: Link) throws(WireError) {
@@ -26,19 +26,22 @@ extension Kernel {
         if let refusal = refusalOfCommands(by: server)
             ?? refusalForBackpressure(by: server, on: link, count: count, bytes: items.readableBytes)
         {
-            // The client sends commands again in the order in which they are rejected.
+            // Reject the earlier, delayed commands first, because the client retries commands in the order in which
+            // they were rejected.
             if refusal.code != .busy { reject(entryMemory.drain(&server.delayed), by: server, refusal) }
             server.counters.rejectedCommands += UInt64(count)
             if refusal.code == .busy { server.counters.busyRejections += UInt64(count) }
             return try refuse(items, count: count, server: uid, refusal, on: link)
         }
-        // Even if an item is broken: those before it are appended.
+        // Mark the member dirty before appending, because the commands before a malformed item are appended even though
+        // an error is thrown.
         markDirty(server)
         guard priority == .normal else { return hold(items, count: count, from: link, in: &server.lowPriority) }
         try appendOrDelay(items, count: count, for: server, from: link)
     }
 
-    /// The server with this identity. The one that the connection used last is found without a look-up.
+    /// Returns the member `uid`, or `nil` if it is unknown or belongs to the catalogue. The result is cached in `link`,
+    /// so that repeated requests avoid a lookup.
     func server(_ uid: ServerUID, for link: Link) -> HostedServer? {
         if let last = link.lastServer, last.uid == uid, !last.isDeleted { return last }
         link.lastServer = servers[uid].flatMap { $0.isCatalogue ? nil : $0 }
@@ -47,31 +50,32 @@ extension Kernel {
 
     // MARK: Appending
 
-    /// What is wrong with an item of a `commands` frame.
+    /// The ways in which an item of a `commands` frame can be malformed.
     private enum ItemFault {
         case truncated
         case checksum
         case prefix
     }
 
-    /// The commands of a frame while they are appended.
+    /// The working state of `appendCommands` while it processes the commands of one frame.
     private struct Intake {
         let items: ByteBuffer
         let check: CommandCheck
         let knowsSessions: Bool
-        /// The errors for items that were checked ahead, by their offsets.
+        /// The errors for the items that failed an earlier check, keyed by byte offset.
         let refusals: [Int: FlotillaError]?
         var appended: [AppendedItem] = []
-        /// The commands that are too long for this node, come too early, or can't be read.
+        /// The commands to reject, for example because they are too large, cannot be decoded, or reached a new leader
+        /// before it knew its sessions.
         var refused: [(correlation: UInt64, error: FlotillaError)] = []
         var fault: ItemFault?
     }
 
-    /// Appends commands to the log. Those that are too long for this node, come too early, can't be read, or find no
-    /// room are rejected alone.
+    /// Appends the commands of one frame to the leader's log. A command is rejected individually if it is too large,
+    /// cannot be decoded, exceeds the free capacity, or reaches a new leader before the leader knows its sessions.
     ///
-    /// - Returns: how many bytes the items had.
-    /// - Throws: `WireError` for a broken item. The commands before it are appended.
+    /// - Returns: the number of bytes of `items` that were consumed.
+    /// - Throws: `WireError` for a malformed item. The commands before that item are appended.
     func appendCommands(
         _ items: ByteBuffer, count: Int, for server: HostedServer, from link: Link
     ) throws(WireError) -> Int {
@@ -88,7 +92,7 @@ extension Kernel {
         items.withUnsafeReadableBytes { bytes in
             while index - first + intake.refused.count < count, intake.fault == nil {
                 if skipIfRefused(in: bytes, at: &position, by: server, &intake) { continue }
-                // All commands that fit into one batch are encoded in one go, directly into the log's buffer.
+                // Encode all commands that fit into one batch in a single pass, directly into the log's buffer.
                 let rest = bytes.count - position
                 let left = count - intake.refused.count - (index - first)
                 let more = left * (EntryHeader.byteCount - CommandBatch.itemByteCount)
@@ -123,22 +127,24 @@ extension Kernel {
         return position
     }
 
-    /// A command whose client only wants to know its index in the log.
+    /// An appended command with the reply mode `afterAppend`, whose client waits only for the command's log index.
     private struct AppendedItem {
         var correlation: UInt64
         var index: LogIndex
         var session: UInt64?
     }
 
-    /// Whether a leader knows of each session whether it has ended: it has applied the entries of earlier leaders, and
-    /// knows which ends it has appended itself.
+    /// Returns whether a leader can tell which sessions have expired or were closed, which requires that it has applied
+    /// all entries of earlier terms.
     private func knowsSessions(_ server: HostedServer) -> Bool {
         server.core.readyToServe && server.appliedTerm == server.core.term
     }
 
-    /// Tells a client the indexes of commands for which it wants to know no more than that. Commands of ended sessions
-    /// are rejected: they are in the log, but skipped there. A session that is later than all that this leader has applied
-    /// may be that of a newer leader, so its client must not give it up.
+    /// Sends the client the log indexes of its commands with the reply mode `afterAppend`.
+    ///
+    /// Commands of expired or closed sessions are rejected, because they will be skipped when applied. If a session ID
+    /// is above the applied index, the error is `outcomeUnknown` instead, because a newer leader may have opened the
+    /// session and the client must keep it.
     private func answerAppended(_ items: [AppendedItem], of server: HostedServer, to link: Link) {
         let table = server.machine.sessions
         var appended: [AppendedItem] = []
@@ -168,9 +174,10 @@ extension Kernel {
         markDirty(link)
     }
 
-    /// Refuses the next item without reading its command, if it is complete and there is a reason.
+    /// Rejects the next item without decoding its command if the command is too large, has failed an earlier check, or
+    /// needs session information that the leader lacks. Does nothing if the item is truncated.
     ///
-    /// - Returns: whether it was refused.
+    /// - Returns: whether the item was rejected, in which case `position` has advanced past it.
     private func skipIfRefused(
         in bytes: UnsafeRawBufferPointer, at position: inout Int, by server: HostedServer, _ intake: inout Intake
     ) -> Bool {
@@ -184,7 +191,8 @@ extension Kernel {
         } else if !intake.knowsSessions,
             Self.isAppendOfSession(UnsafeRawBufferPointer(rebasing: bytes[start..<start + length]))
         {
-            // Its client wants an answer as soon as it is appended. That would be wrong if the session has ended.
+            // The client expects success as soon as the command is appended, but the command will be skipped if its
+            // session has expired, which this leader cannot tell yet.
             let reason =
                 "\(server.creation.id) has just become leader, and does not know yet which sessions have expired"
             error = FlotillaError(.busy, reason)
@@ -203,7 +211,7 @@ extension Kernel {
         body.first == ReplyMode.afterAppend.rawValue && CommandPrefix.session(in: body) != nil
     }
 
-    /// The length of the next item's entry; 0 if the item is not complete, whatever length it claims.
+    /// Returns the length of the log entry for the item at `position`, or 0 if the item is truncated.
     private func nextEntryLength(in bytes: UnsafeRawBufferPointer, at position: Int) -> Int {
         let rest = bytes.count - position - CommandBatch.itemByteCount
         guard rest >= 0, let base = bytes.baseAddress else { return 0 }
@@ -255,7 +263,7 @@ extension Kernel {
                     found = .prefix
                     break
                 }
-                // `skipIfRefused` takes it.
+                // Stop before a command that must be rejected. The caller passes that command to `skipIfRefused`.
                 if !knowsSessions && Self.isAppendOfSession(body) || hasRefusals && intake.refusals?[next] != nil {
                     break
                 }
@@ -310,6 +318,7 @@ extension Kernel {
 }
 
 extension ReplyMode {
-    /// Whether nodes support this mode. A client that waits for a certain member to apply a command asks that member.
+    /// Whether nodes support this reply mode. To wait until a particular member has applied a command, a client sends a
+    /// separate request to that member instead.
     fileprivate var isServed: Bool { self == .leader || self == .none || self == .afterAppend }
 }

@@ -3,12 +3,14 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Frames of commands that wait, in order, for time on the event loop or for the disk.
+/// Queues frames of commands, in order, while the event loop has no time or too many of the member's entries are not
+/// durable yet.
 extension Kernel {
-    /// The entries of all servers share one write-ahead log, and wait behind at most this much of each.
+    /// The size of a member's non-durable entries above which its large frames are delayed. All members share one
+    /// write-ahead log, so this limit bounds how long one member can delay the others.
     private static let undurableBytes = 8 << 20
 
-    /// Appends the commands of a frame, or lets them wait.
+    /// Appends the commands of a frame to the log, or adds the frame to the member's `delayed` queue.
     @inline(__always)
     func appendOrDelay(_ items: ByteBuffer, count: Int, for server: HostedServer, from link: Link) throws(WireError) {
         let isNext = server.isPlain || server.delayed.isEmpty
@@ -27,7 +29,8 @@ extension Kernel {
         return server.table.extent(from: first, through: last, bytes: Self.undurableBytes).through < last
     }
 
-    /// Whether a delayed frame needs only time. All are rejected if the server takes no commands any more.
+    /// Returns whether the first delayed frame can be appended as soon as the event loop has time. Rejects all delayed
+    /// frames if the member no longer accepts commands.
     func isDelayedFrameReady(of server: HostedServer) -> Bool {
         admitDelayedCommands(server) && !isAheadOfDisk(server)
     }
@@ -39,6 +42,8 @@ extension Kernel {
         return false
     }
 
+    /// Appends the first delayed frame of `server` to the log, if the frame is ready.
+    ///
     /// - Returns: whether a frame was appended.
     func appendDelayedFrame(of server: HostedServer) -> Bool {
         guard isDelayedFrameReady(of: server), let frame = server.delayed.first else { return false }
@@ -48,7 +53,8 @@ extension Kernel {
         return true
     }
 
-    /// Appends the commands that wait, of both priorities. The end of a session must not overtake them.
+    /// Appends the member's queued commands of both priorities. Called before a session is closed, so that the closing
+    /// entry does not overtake the session's commands.
     func appendAllWaitingCommands(of server: HostedServer) {
         if admitDelayedCommands(server) { append(.max, from: \.delayed, of: server) }
         appendLowPriorityCommands(of: server, all: true)

@@ -3,9 +3,10 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Answers clients whose commands another leader's entries have displaced.
+/// Responds to clients whose commands were overwritten by another leader's entries.
 extension Kernel {
-    /// Sets clients aside whose entries are about to be truncated. The entries' terms can still be read now.
+    /// Moves the clients of entries that are about to be truncated to `server.displaced`. Must be called before the
+    /// truncation, while the entries' terms can still be read.
     func displace(_ places: [(index: LogIndex, waiter: PendingReplies.Waiter)], of server: HostedServer) {
         guard let first = places.first, let last = places.last else { return }
         let terms = terms(of: server, from: first.index, through: last.index)
@@ -16,7 +17,7 @@ extension Kernel {
             })
     }
 
-    /// The terms of some entries in the memory table.
+    /// Returns the terms of the entries from `first` through `last`, which must be in the memory table.
     private func terms(of server: HostedServer, from first: LogIndex, through last: LogIndex) -> [Term] {
         var terms: [Term] = []
         for slice in server.table.slices(from: first, through: last) {
@@ -34,10 +35,11 @@ extension Kernel {
         return terms
     }
 
-    /// Answers the clients at whose index an entry is committed: that entry is final.
+    /// Responds to each client whose command was overwritten, once an entry is committed at the command's index and so
+    /// can no longer change.
     func answerDisplaced(of server: HostedServer) {
         for displaced in server.displaced.remove(through: server.core.commitIndex) {
-            // Where a snapshot covers the index, the term is not known any more.
+            // The term is `nil` if the entry has been compacted into a snapshot.
             let term = server.core.logTerms.term(at: displaced.index)
             let error =
                 term == nil || term == displaced.term
@@ -52,7 +54,8 @@ extension Kernel {
         }
     }
 
-    /// Rejects all commands of a removed server, which won't learn their outcomes, and all queries that wait for entries.
+    /// Rejects the uncommitted commands of a removed member, which will never learn their outcomes, and the queries
+    /// that are waiting for entries.
     func rejectAllCommands(of server: HostedServer) {
         let waiters =
             server.pending.drain(from: server.core.commitIndex.next) + server.displaced.drain().map(\.waiter)

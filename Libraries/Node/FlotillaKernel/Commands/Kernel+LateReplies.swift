@@ -4,9 +4,10 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Replies that a machine sends later than it applies the command.
+/// Handles deferred replies, which a state machine sends some time after it has applied the command.
 extension Kernel {
-    /// Has a client wait until the machine replies. Only a leader's machine does.
+    /// Registers a client that waits for the deferred reply to the command at `index`. Rejects the command if `server`
+    /// is not the leader, because only the leader sends deferred replies.
     func waitForReply(
         to index: LogIndex, _ waiter: PendingReplies.Waiter, isOfSession: Bool, of server: HostedServer
     ) {
@@ -16,22 +17,23 @@ extension Kernel {
         }
         var waiter = waiter
         if isOfSession {
-            // A session limits its waiting commands itself. A client that has given up says so only with its next
-            // command, which must find room on the connection.
+            // Don't count the command against the connection's limit, because the session has its own limit. A client
+            // abandons a deferred reply by sending another command, which must not be blocked by the connection's
+            // limit.
             stopCounting(waiter)
             waiter.isCounted = false
         }
         server.lateReplies.append(waiter, to: index, isOfSession: isOfSession)
     }
 
-    /// Stops counting a command as open on its connection.
+    /// Subtracts a command from its connection's count of outstanding commands.
     private func stopCounting(_ waiter: PendingReplies.Waiter) {
         guard waiter.isCounted, let link = links[waiter.link] else { return }
         link.openCommands -= 1
         link.openCommandBytes -= waiter.bytes
     }
 
-    /// Sends the reply to a command whose reply was withheld.
+    /// Sends the deferred reply to the clients that are waiting for the command at `index`.
     func replyLate(to index: LogIndex, _ reply: ByteBuffer, of server: HostedServer) {
         for waiter in server.lateReplies.remove(index) {
             guard let link = links[waiter.link] else { continue }
@@ -50,12 +52,14 @@ extension Kernel {
         }
     }
 
-    /// Forgets clients whose connections are closed. The machine may never reply to them. Called once a second.
+    /// Removes the waiting clients whose connections have closed, because the state machine may never send their
+    /// deferred replies. Called once a second.
     func forgetLateReplies(of server: HostedServer) {
         if !server.lateReplies.isEmpty { server.lateReplies.forget { links[$0.link] == nil } }
     }
 
-    /// Rejects commands whose clients have given up, so that they don't count as open on their connections.
+    /// Rejects the commands that are waiting for a deferred reply although their session has ended or their client has
+    /// abandoned the reply.
     func rejectAbandonedReplies(of server: HostedServer) {
         guard !server.lateReplies.isEmpty else { return }
         let abandoned = server.lateReplies.removeAbandoned(by: server.machine.sessions)
@@ -64,7 +68,8 @@ extension Kernel {
         reject(abandoned, by: server, FlotillaError(.outcomeUnknown, reason))
     }
 
-    /// Rejects all commands that wait for a late reply. None will come here any more: the clients ask the next leader.
+    /// Rejects all commands that are waiting for a deferred reply, because this member will no longer send such
+    /// replies. The clients retry with the next leader.
     func rejectLateReplies(of server: HostedServer, _ error: FlotillaError) {
         reject(server.lateReplies.drain(), by: server, error)
     }

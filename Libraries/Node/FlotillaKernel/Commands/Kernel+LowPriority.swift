@@ -2,26 +2,28 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Appends commands of low priority: a few in each turn, after those of normal priority.
+/// Appends low-priority commands, a few per event loop turn, after the commands of normal priority.
 extension Kernel {
-    /// How many commands a turn appends.
+    /// The maximum number of low-priority commands that a member appends in one event loop turn.
     private static let lowPriorityPerTurn = 16
 
-    /// Appends commands of low priority.
+    /// Appends queued low-priority commands to the leader's log.
     ///
-    /// - Parameter all: whether to append all of them, and not only as many as a turn allows.
-    /// - Returns: whether the next turn should append more.
+    /// - Parameter all: whether to append all queued commands, rather than at most `lowPriorityPerTurn`.
+    /// - Returns: whether more commands are ready to be appended in the next event loop turn.
     @discardableResult
     func appendLowPriorityCommands(of server: HostedServer, all: Bool = false) -> Bool {
         guard !server.lowPriority.isEmpty else { return false }
         dropCommandsOfClosedLinks(server)
         if let refusal = refusalOfEntries(by: server) ?? refusalOfHalted(server) {
-            // If the transfer fails, this leader goes on with them.
+            // Keep the commands queued during a leadership transfer, so that this leader can append them if the
+            // transfer fails.
             if refusal.code == .transferring { return false }
             reject(entryMemory.drain(&server.lowPriority), by: server, refusal)
             return false
         }
-        // These commands were accepted, so they are not rejected now: housekeeping notices when there is room again.
+        // Without free capacity, keep the commands queued instead of rejecting them, because they were already
+        // accepted. A periodic check retries them.
         guard hasCapacityForLowPriority, isVersionKnown(to: server),
             !isAnyPeerFull || refusalForFullMembers(of: server) == nil
         else { return false }
@@ -33,12 +35,12 @@ extension Kernel {
         entryMemory.fits() && !walStatus.limitReached && !walStatus.diskFull && !isStopping
     }
 
-    /// Drops the commands of closed connections.
+    /// Discards the queued low-priority commands whose connections have closed.
     private func dropCommandsOfClosedLinks(_ server: HostedServer) {
         _ = entryMemory.drain(&server.lowPriority) { links[$0.link.id] == nil }
     }
 
-    /// Tries again to append commands that have waited for room.
+    /// Schedules another attempt to append the low-priority commands that are waiting for memory or disk space.
     func checkLowPriorityCommands() {
         for server in trackedServers where !server.isDeleted && !server.lowPriority.isEmpty { markDirty(server) }
     }

@@ -2,7 +2,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Commands that were accepted and are not in the log yet. They count as open on their connection, and as memory.
+/// Manages commands that were accepted but are not in the log yet. These commands count against their connection's
+/// limit on outstanding commands, and against the memory limit for entries.
 extension Kernel {
     func hold(_ items: ByteBuffer, count: Int, from link: Link, in queue: inout WaitingCommands) {
         guard count > 0 else { return }
@@ -13,12 +14,13 @@ extension Kernel {
         entryMemory.update(&queue) { $0.append(batch) }
     }
 
-    /// Whether an earlier frame of normal priority still waits. Commands of low priority must not overtake it.
+    /// Returns whether a normal-priority frame that arrived before `batch` is still queued. Low-priority commands must
+    /// not overtake such a frame.
     func isBehindDelayed(_ batch: WaitingCommands.Batch, of server: HostedServer) -> Bool {
         server.delayed.first.map { $0.number < batch.number } ?? false
     }
 
-    /// Appends at most so many of the commands that wait in one of a leader's queues.
+    /// Appends at most `limit` commands from one of the leader's queues to the log.
     func append(
         _ limit: Int, from queue: ReferenceWritableKeyPath<HostedServer, WaitingCommands>, of server: HostedServer
     ) {
@@ -30,9 +32,10 @@ extension Kernel {
             let before = batch.link.openCommandBytes
             do {
                 let appended = try appendCommands(batch.items, count: count, for: server, from: batch.link)
-                // Behind the last command a frame may have fields of a later version.
+                // After a frame's last command, release all of its remaining bytes, because a newer client may have
+                // added trailing fields.
                 let bytes = count == batch.count ? batch.bytes : appended
-                // While they waited, each was counted together with the header of its item.
+                // Release the bytes that were counted while the commands were queued, which include the item headers.
                 batch.link.openCommandBytes -= bytes
                 entryMemory.update(&server[keyPath: queue]) { $0.removeFromFirst(count, bytes: bytes) }
             } catch {
@@ -54,13 +57,13 @@ extension Kernel {
         }
     }
 
-    /// Rejects commands that were taken out of a queue.
+    /// Rejects the commands in `batches`, which the caller has removed from a queue.
     func reject(_ batches: [WaitingCommands.Batch], by server: HostedServer, _ error: FlotillaError) {
         for batch in batches {
             batch.link.openCommands -= batch.count
             batch.link.openCommandBytes -= batch.bytes
             server.counters.rejectedCommands += UInt64(batch.count)
-            // An item that can't be read has no correlation to reject.
+            // Ignore the error for a malformed item, which has no correlation ID that could be rejected.
             try? refuse(batch.items, count: batch.count, server: server.uid, error, on: batch.link)
         }
     }

@@ -1,16 +1,19 @@
 import FlotillaMachine
 import FlotillaWire
 
-/// The clients that wait for late replies of a leader's machine, by the indexes of their commands.
+/// The clients that are waiting for deferred replies from a leader's state machine, keyed by the log indexes of their
+/// commands.
 struct LateReplies {
     private struct Wait {
         var waiters: [PendingReplies.Waiter] = []
-        /// Whether the command belongs to a session. The session knows whether its client still waits.
+        /// Whether the command belongs to a session. If so, the session table records whether the client is still
+        /// waiting for the reply.
         var isOfSession: Bool
     }
 
     private var waits: [LogIndex: Wait] = [:]
-    /// The sessions' count of ends and abandoned replies when `removeAbandoned` last looked.
+    /// The total number of ended sessions and abandoned replies at the last call of `removeAbandoned(by:)`. An
+    /// unchanged total lets that method skip its scan.
     private var changesSeen: UInt64 = 0
 
     var isEmpty: Bool { waits.isEmpty }
@@ -24,7 +27,7 @@ struct LateReplies {
         waits.removeValue(forKey: index)?.waiters ?? []
     }
 
-    /// Forgets the clients for which the closure is true.
+    /// Removes the waiting clients for which `isGone` returns `true`, without replying to them.
     mutating func forget(_ isGone: (PendingReplies.Waiter) -> Bool) {
         guard waits.values.contains(where: { $0.waiters.contains(where: isGone) }) else { return }
         waits = waits.compactMapValues { wait in
@@ -40,7 +43,7 @@ struct LateReplies {
         return waits.sorted { $0.key < $1.key }.flatMap(\.value.waiters)
     }
 
-    /// Removes and returns the clients that have given up, or whose sessions have ended.
+    /// Removes and returns the clients that have abandoned their reply, or whose session has expired or was closed.
     mutating func removeAbandoned(by sessions: SessionTable) -> [PendingReplies.Waiter] {
         let changes = sessions.ends &+ sessions.abandonedReplies
         guard changes != changesSeen else { return [] }

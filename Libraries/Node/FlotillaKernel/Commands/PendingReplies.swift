@@ -1,18 +1,18 @@
 import FlotillaMemory
 import FlotillaWire
 
-/// The clients that wait for their commands to be applied: a ring indexed by log position. A dictionary would cost as
-/// much per command as everything else together.
+/// The clients that are waiting for their commands to be applied, stored in a ring buffer indexed by log position. A
+/// dictionary would double the processing cost of a command.
 ///
-/// A leader that is deposed keeps its ring, so that few outcomes stay unknown. An entry that survives is answered when
-/// it is applied here. The client of a displaced one waits until its outcome is known (`DisplacedReplies`).
+/// A deposed leader keeps its ring buffer, so that few outcomes remain unknown. If an entry survives, its client gets
+/// the reply when this member applies the entry. If an entry is overwritten, its client moves to `DisplacedReplies`.
 struct PendingReplies {
-    /// A waiting client.
+    /// Identifies the connection and request of a client that is waiting for a reply.
     struct Waiter {
         var link: LinkID
         var correlation: UInt64
         var bytes: Int
-        /// Whether its command counts as open on its connection.
+        /// Whether the command is included in its connection's count of outstanding commands.
         var isCounted = true
     }
 
@@ -24,7 +24,7 @@ struct PendingReplies {
 
     private var slots: [Slot] = []
     private var mask = 0
-    /// The index of the oldest slot.
+    /// The log index that corresponds to the oldest slot in the ring buffer.
     private(set) var first: LogIndex = .zero
     private(set) var count = 0
 
@@ -34,7 +34,8 @@ struct PendingReplies {
 
     private func position(_ index: LogIndex) -> Int { Int(truncatingIfNeeded: index.rawValue) & mask }
 
-    /// Adds the client of an entry. Indexes must rise; those that are left out have no client.
+    /// Registers the client that waits for the entry at `index`. Indexes must increase between calls. Skipped indexes
+    /// get empty slots.
     mutating func append(_ index: LogIndex, link: LinkID, correlation: UInt64, bytes: Int) {
         if count == 0 { first = index }
         let distance = index - first
@@ -61,19 +62,21 @@ struct PendingReplies {
         mask = capacity - 1
     }
 
-    /// Frees the memory of the ring while nobody waits.
+    /// Frees the ring buffer's storage if no client is waiting.
     mutating func releaseSpareMemory() {
         guard count == 0, !slots.isEmpty else { return }
         slots = []
         mask = 0
     }
 
-    /// Whether a client may wait for an entry from `low` through `high`.
+    /// Returns whether any client may be waiting for an entry from `low` through `high`. The result can be a false
+    /// positive.
     func mayWait(from low: LogIndex, through high: LogIndex) -> Bool {
         count > 0 && low < first + count && high >= first
     }
 
-    /// Removes and returns the client of the entry at `index` and forgets all before it. Indexes must rise from call to call.
+    /// Removes and returns the client of the entry at `index`, and discards the clients of all earlier entries. Indexes
+    /// must increase between calls.
     mutating func remove(_ index: LogIndex) -> Waiter? {
         guard count > 0, index >= first, index < first + count else { return nil }
         let slot = slots[position(index)]
@@ -83,7 +86,8 @@ struct PendingReplies {
         return Waiter(link: LinkID(rawValue: slot.link), correlation: slot.correlation, bytes: Int(slot.bytes))
     }
 
-    /// Does the same if the client is on the given connection; otherwise changes nothing.
+    /// Removes and returns the client of the entry at `index`, as `remove(_:)` does, but only if the client is on the
+    /// connection `link`.
     mutating func remove(_ index: LogIndex, if link: LinkID) -> Waiter? {
         guard count > 0, index >= first, index < first + count, slots[position(index)].link == link.rawValue else {
             return nil

@@ -1,34 +1,38 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// The checksums of a server and of the other members of its cluster, until they are compared.
+/// Holds the checksums of replies and states from a member and from the other members of its cluster, which are
+/// compared to detect divergence.
 struct Comparison {
-    /// The checksum of the machine's replies in the current range.
+    /// The running checksum of the state machine's replies in the current range of log entries.
     var replies = ReplyChecksum()
-    /// The entry after which the members compare their states next, as the leader has said; zero while there is none.
+    /// The index of the entry after which the members next compare their states, as announced by the leader. Zero if no
+    /// index has been announced.
     var nextState = LogIndex.zero
-    /// The entry after which this member last froze its state to compare it.
+    /// The index of the entry after which this member last captured its state for a comparison.
     var lastState = LogIndex.zero
-    /// Whether a background job has that state.
+    /// Whether a background job is computing the checksum of the captured state.
     var isSumming = false
-    /// The ranges and states that some member has sent a checksum of; the oldest first.
+    /// The pending comparisons of reply ranges and states for which at least one member has sent a checksum, oldest
+    /// first.
     private(set) var open: [ComparedRange] = []
     var schedule = ComparisonSchedule()
 
-    /// The most open ranges, and also the most open states. A member that lags further behind is compared again once it
-    /// has caught up.
+    /// The maximum number of pending comparisons, separately for replies and for states. A member that lags by more is
+    /// not compared until it has caught up.
     private static let openMax = 16
 
-    /// The position of the oldest open range or state if there is no room for another one, so that it must be closed
-    /// first.
+    /// Returns the position in `open` of the oldest pending comparison of `subject` if `openMax` is reached, or
+    /// otherwise `nil`. The caller must close that comparison before adding another.
     func oldestIfFull(of subject: MemberDigest.Subject) -> Int? {
         guard open.count(where: { $0.subject == subject }) >= Self.openMax else { return nil }
         return open.firstIndex { $0.subject == subject }
     }
 
-    /// Adds a member's checksum.
+    /// Records a member's checksum in the matching pending comparison, and creates the comparison if necessary.
     ///
-    /// - Returns: the position in `open`; `nil` if the checksum is not comparable with the other members'.
+    /// - Returns: the comparison's position in `open`, or `nil` if the checksum is not comparable with the other
+    ///   members' checksums.
     mutating func note(_ digest: MemberDigest, of member: ServerUID, at now: Instant) -> Int? {
         let known = open.firstIndex {
             $0.subject == digest.subject && $0.first == digest.first && $0.last == digest.last
@@ -40,60 +44,63 @@ struct Comparison {
 
     mutating func close(_ position: Int) { open.remove(at: position) }
 
-    /// Takes out the checksums of members that were removed, or that differ from a majority and are reported once.
+    /// Excludes the checksums of `members` from a pending comparison. Used for removed members, and for diverging
+    /// members so that they are reported only once.
     mutating func settle(_ members: [ServerUID], in position: Int) { open[position].settle(members) }
 }
 
-/// A difference that was found, and the members that differ.
+/// A detected divergence between the members of a cluster.
 struct FoundDifference {
     var difference: MemberDifference
-    /// The members that are not in the first group.
+    /// The members outside the first group of `difference`. If that group is a majority, these are the diverging
+    /// members.
     var others: [ServerUID]
-    /// When a difference of this cluster was last logged.
+    /// When a divergence in this cluster was last logged.
     var toldAt: Instant
 }
 
-/// The checksum of a machine's replies to consecutive entries.
+/// A running checksum of a state machine's replies to consecutive entries.
 struct ReplyChecksum {
-    /// The first of these entries.
+    /// The index of the first entry that the checksum covers.
     private(set) var first = LogIndex.zero
-    /// The entry that must follow; zero after the end of a range.
+    /// The index of the entry that would continue the checksum, or zero once the range is complete.
     private var next = LogIndex.zero
     private(set) var checksum: UInt32 = 0
-    /// The version of the machine before the first entry.
+    /// The state machine version that was in effect before the first entry.
     private(set) var version: MachineVersion = 0
 
-    /// Called before entries are applied. If they don't follow the ones before, as after a snapshot, a new checksum
-    /// begins.
+    /// Called before applying entries from `index`. Starts a new checksum unless the entries directly continue the
+    /// current range, which they do not after a snapshot was installed, for example.
     mutating func begin(at index: LogIndex, _ version: MachineVersion) {
         guard index != next || next == .zero else { return }
         self = ReplyChecksum(first: index, next: index, checksum: 0, version: version)
     }
 
-    /// Called after entries were applied.
+    /// Stores the updated checksum after the entries through `index` were applied.
     mutating func add(through index: LogIndex, checksum: UInt32) {
         next = index.next
         self.checksum = checksum
     }
 
-    /// Whether it ends with an entry inside a range.
+    /// Returns whether the checksum covers the entries through `index` and its range is not complete yet.
     func isOpen(after index: LogIndex) -> Bool { next == index.next }
 
-    /// Called at the end of a range.
+    /// Marks the range as complete, so that the next entry starts a new checksum.
     mutating func end() { next = .zero }
 }
 
-/// A range of the log, or the state after an entry, with the checksums that members have sent of it.
+/// One pending comparison: the members' checksums of the replies to a range of entries, or of the state after an entry.
 struct ComparedRange {
     let subject: MemberDigest.Subject
     let first: LogIndex
     let last: LogIndex
     private let term: Term
     private let version: MachineVersion
-    /// When the first checksum came.
+    /// When the first checksum for this comparison arrived.
     let since: Instant
     private(set) var results: [(member: ServerUID, checksum: UInt32)] = []
-    /// The members whose checksums were taken out.
+    /// The members whose checksums were excluded from `results`, because they were removed or already reported as
+    /// diverging.
     private var found: [ServerUID] = []
 
     init(_ digest: MemberDigest, since: Instant) {
@@ -102,7 +109,9 @@ struct ComparedRange {
         self.since = since
     }
 
-    /// - Returns: `false` if the checksum is of other entries, or of another version of the machine.
+    /// Records a member's checksum, unless the member has already sent one.
+    ///
+    /// - Returns: `false` if the checksum is not comparable, because its term or state machine version differs.
     fileprivate mutating func note(_ digest: MemberDigest, of member: ServerUID) -> Bool {
         guard digest.term == term, digest.version == version else { return false }
         if !has(member) { results.append((member, digest.checksum)) }
@@ -117,10 +126,10 @@ struct ComparedRange {
     /// Whether a member has sent its checksum.
     func has(_ member: ServerUID) -> Bool { found.contains(member) || results.contains { $0.member == member } }
 
-    /// Whether the checksums differ.
+    /// Whether at least two members have sent different checksums.
     var isDisputed: Bool { results.contains { $0.checksum != results[0].checksum } }
 
-    /// The members grouped by their checksums. If a majority of all voters is in one group, it comes first.
+    /// Groups the members by checksum. If one group contains a majority of `voters`, that group comes first.
     func groups(voters: [ServerUID]) -> (members: [[ServerUID]], hasMajority: Bool) {
         var groups: [(checksum: UInt32, members: [ServerUID])] = []
         for result in results {

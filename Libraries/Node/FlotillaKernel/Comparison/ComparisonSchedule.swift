@@ -1,24 +1,27 @@
 import FlotillaConsensus
 import FlotillaWire
 
-/// When a leader has its members compared, however few entries they apply.
+/// Schedules time-based comparisons of a cluster's members, so that a leader detects divergence even if few entries are
+/// applied.
 struct ComparisonSchedule {
     private static let leastDelay = Duration.seconds(20)
-    /// What all servers of a node together may encode for these comparisons. One server gets a 32nd at most.
+    /// The rate at which all members of a node together may encode state for time-based comparisons. One member may use
+    /// at most 1/32 of this rate.
     private static let bytesPerSecond = 512 << 10
 
-    /// The entry that was last named for a comparison.
+    /// The index of the entry that was chosen for the last comparison.
     private var named = LogIndex.zero
     private var changedAt: Instant?
     private var turn: Instant?
-    /// The length of the state when it was last compared.
+    /// The encoded size of the state at the last comparison.
     private var stateBytes = 0
 
     mutating func note(stateBytes: Int) { self.stateBytes = stateBytes }
 
-    /// Whether to compare after the last entry of the log now. Without new entries it never is.
+    /// Returns whether the members should now be compared after the entry `last`. Always `false` if no entry was
+    /// appended since the previous comparison.
     ///
-    /// - Parameter servers: how many the node has.
+    /// - Parameter servers: the number of members on this node.
     mutating func isDue(
         through last: LogIndex, snapshotBytes: Int, servers: Int, _ turns: inout ComparisonTurns, at now: Instant
     ) -> Bool {

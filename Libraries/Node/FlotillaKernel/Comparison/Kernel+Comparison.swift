@@ -5,36 +5,41 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Members that apply the same entries must have the same replies and states. A state machine that is not deterministic
-/// breaks that, and so does corrupted memory. To notice it, members send each other a checksum of their replies to each
-/// range of the log, and from time to time one of their states.
+/// Detects divergence between the members of a cluster.
 ///
-/// A quiet cluster may take months to fill a range. So the members of an application's machine also compare soon after any change.
+/// Members that apply the same entries must produce the same replies and states, unless the state machine is not
+/// deterministic or memory is corrupted. Members therefore exchange a checksum of their replies for each range of the
+/// log, and occasionally a checksum of their state.
+///
+/// A mostly idle cluster may take months to fill a range, so members that run an application's state machine also
+/// compare checksums soon after any change.
 extension Kernel {
-    /// How long to wait for the other members' checksums after the first one. A large state takes a while.
+    /// How long a comparison waits for the remaining checksums after the first checksum arrives. The limit for states
+    /// is longer, because a large state takes time to checksum.
     private static let patience = (replies: Duration.seconds(10), state: Duration.seconds(600))
-    /// How many ranges ahead a leader chooses the entry after which states are compared. No member may have applied it
-    /// yet.
+    /// How many ranges of entries in advance a leader schedules a state comparison, so that no member has applied the
+    /// chosen entry when it learns of the choice.
     private static let rangesAhead = 8
-    /// How long further differences of a cluster are not logged.
+    /// The minimum interval between log messages about divergence in the same cluster.
     private static let logPause = Duration.seconds(60)
 
-    /// Sets the number that identifies the program of this process. Called once it is known. Only members that run the
-    /// same program are compared.
+    /// Sets the checksum that identifies this process's executable. Call this method once the checksum is known.
+    /// Members are checked for divergence only against members that run the same executable.
     public func programIsKnown(_ program: UInt64) { self.program = program }
 
     // MARK: Replies
 
-    /// Whether a server is compared with others.
+    /// Returns whether `server` exchanges checksums with other members to detect divergence.
     func isCompared(_ server: HostedServer) -> Bool {
         program != nil && server.hasOtherMembers && configuration.comparedEntries > 0
     }
 
-    /// How many entries a range has. The bound keeps sums with it from overflowing; no log comes near it.
+    /// The number of entries that one reply checksum covers. The cap prevents overflow in index arithmetic, and is far
+    /// above the length of any real log.
     private var rangeLength: Int { min(configuration.comparedEntries, 1 << 40) }
 
-    /// The last entry that may be applied in one run with the next one. The run must end where a range ends or the
-    /// state is to be frozen.
+    /// Returns the last entry that may be applied in the same batch as `index`. A batch must stop at the end of a
+    /// checksum range, and at the entry after which the state is compared.
     func endOfComparedRange(from index: LogIndex, by server: HostedServer) -> LogIndex {
         let length = UInt64(rangeLength)
         let end = LogIndex((index.rawValue - 1) / length * length + length)
@@ -42,8 +47,8 @@ extension Kernel {
         return state >= index ? min(end, state) : end
     }
 
-    /// Called after entries were applied. Sends the other members a checksum if the last entry ends a range, or is the
-    /// one after which states are compared.
+    /// Called after entries were applied. Sends checksums to the other members if the last applied entry completes a
+    /// range, or is the entry after which states are compared.
     func compare(_ server: HostedServer) {
         let last = server.applied
         compareIfNamed(server)
@@ -51,7 +56,7 @@ extension Kernel {
         guard last.rawValue % length == 0 else { return }
         let replies = server.comparison.replies
         server.comparison.replies.end()
-        // The checksum is comparable only if this member has applied the whole range with one version of the machine.
+        // The checksum is comparable only if this member has applied the whole range with one state machine version.
         let isWhole =
             replies.first.rawValue == last.rawValue - length + 1 || replies.first == server.comparison.lastState.next
         guard isWhole, replies.version == server.machineVersion else {
@@ -74,7 +79,7 @@ extension Kernel {
             version: server.machineVersion, checksum: checksum, nextState: nextState)
     }
 
-    /// Sends a checksum to the other members, and compares it with theirs.
+    /// Sends this member's checksum to the other members, and compares it with the checksums received from them.
     private func share(_ digest: MemberDigest, of server: HostedServer) {
         sendToMembers(digest, of: server)
         note(digest, of: server.uid, for: server)
@@ -89,13 +94,13 @@ extension Kernel {
         }
     }
 
-    /// Whether a node is up and runs the same program.
+    /// Returns whether `peer` is up and runs the same executable as this node.
     private func isComparable(_ peer: Peer) -> Bool { peer.isUp && peer.features.runs(program: program) }
 
     // MARK: States
 
-    /// The entry after which a leader wants states compared next. It repeats that with each checksum until it has
-    /// applied the entry itself.
+    /// Returns the index after which a leader wants the members to compare their states, and chooses a new index if a
+    /// comparison is due. The leader announces the index with each reply checksum until it has applied that entry.
     private func nameNextState(by server: HostedServer) -> LogIndex? {
         guard server.core.role == .leader, server.machine.hasComparableSnapshots else { return nil }
         if server.comparison.nextState <= server.applied {
@@ -105,8 +110,8 @@ extension Kernel {
         return server.comparison.nextState
     }
 
-    /// Comparing states costs about as much as a snapshot, and large states have fewer snapshots. So there is at most
-    /// one comparison for each.
+    /// Returns whether a state comparison is due. A comparison costs about as much as a snapshot, so there is at most
+    /// one comparison per snapshot, which makes comparisons rarer for large states.
     private func isStateDue(of server: HostedServer) -> Bool {
         let last = server.comparison.lastState
         let snapshots = server.log.snapshots
@@ -114,7 +119,8 @@ extension Kernel {
             && (snapshots.newestBytes == 0 || snapshots.newestIndex > last)
     }
 
-    /// Has a leader name the last entry of its log for a comparison, if one is due. No member can have applied more.
+    /// On a leader, announces a comparison at the last entry of the log if a time-based comparison is due. No member
+    /// can have applied past that entry.
     func compareByTime(_ server: HostedServer) {
         guard server.mayTrap, server.core.role == .leader, server.applied > .zero, isCompared(server),
             server.members.contains(where: { $0.peer.map(isComparable) ?? false })
@@ -132,7 +138,8 @@ extension Kernel {
         compareIfNamed(server)
     }
 
-    /// Shares the checksums of the state and of the unfinished range, if the leader has named the last applied entry.
+    /// Sends the checksums of the state and of the incomplete reply range, if the last applied entry is the entry that
+    /// the leader chose for a comparison.
     @inline(__always)
     private func compareIfNamed(_ server: HostedServer) {
         if server.applied == server.comparison.nextState { compareAtNamedEntry(server) }
@@ -148,21 +155,23 @@ extension Kernel {
         let replies = server.comparison.replies
         guard replies.isOpen(after: server.applied), server.applied.rawValue % UInt64(rangeLength) != 0 else { return }
         share(digest(.replies, from: replies.first, checksum: replies.checksum, of: server), of: server)
-        // Members that have begun at different entries, as after snapshots, are comparable from here on.
+        // Start a new reply checksum here, so that members whose checksums began at different entries, for example
+        // after installing a snapshot, become comparable.
         server.comparison.replies.end()
     }
 
     /// Freezes the state, as for a snapshot, and starts a background job that computes its checksum.
     private func checksumState(of server: HostedServer) {
         guard server.machine.hasComparableSnapshots, let frozen = server.machine.freeze() else { return }
-        // Sessions keep replies. Those in a snapshot of an application's earlier release may have fewer fields.
+        // Leave out the sessions of an application's state machine. Sessions cache replies, and replies restored from
+        // an earlier release's snapshot may have fewer fields.
         let sessions = server.mayTrap ? SessionTable() : server.machine.sessions
         let state = FrozenState(sessions: { sessions.encodedPieces() }, pieces: frozen.next)
         server.comparison.isSumming = true
         start(.sumUp(state), of: server.uid, .sumUp(digest(.state, from: server.applied, of: server)))
     }
 
-    /// Called when that job has ended.
+    /// Sends the state's checksum to the other members. Called when the background job has computed the checksum.
     func shareStateChecksum(_ digest: MemberDigest, _ checksum: UInt32, bytes: Int, of server: HostedServer) {
         server.comparison.isSumming = false
         server.comparison.schedule.note(stateBytes: bytes)
@@ -194,7 +203,7 @@ extension Kernel {
         if let position { judge(position, of: server) }
     }
 
-    /// Ends comparisons for which checksums are still missing after their time.
+    /// Concludes the comparisons that have timed out while waiting for some members' checksums.
     func checkComparisons() {
         for server in trackedServers where !server.isDeleted && !server.comparison.open.isEmpty {
             for position in server.comparison.open.indices.reversed() {
@@ -205,14 +214,15 @@ extension Kernel {
         }
     }
 
-    /// Finds the members that differ: at once if a majority of all voters agrees, and otherwise when no more checksums
-    /// are expected.
+    /// Evaluates a pending comparison, and reports any diverging members. Divergence is reported immediately if a
+    /// majority of the voters agrees, and otherwise when no more checksums are expected.
     ///
     /// - Parameters:
-    ///   - position: of the range or state in `comparison.open`.
-    ///   - isOver: whether no more checksums are waited for.
+    ///   - position: the comparison's position in `comparison.open`.
+    ///   - isOver: whether to stop waiting for further checksums.
     private func judge(_ position: Int, of server: HostedServer, isOver: Bool = false) {
-        // A member that differed may have been replaced meanwhile. Its checksum says nothing against the others.
+        // Ignore the checksums of removed members. A diverging member may have been replaced in the meantime, and its
+        // checksum must not count against the remaining members.
         let removed = server.comparison.open[position].results.map(\.member).filter { server.name(of: $0) == nil }
         server.comparison.settle(removed, in: position)
         let range = server.comparison.open[position]
@@ -234,13 +244,15 @@ extension Kernel {
         if hasMajority, differing.contains(server.uid) { halt(server, differingFrom: groups[0], difference) }
     }
 
-    /// Whether some member may still send its checksum.
+    /// Returns whether this member, or a reachable member with the same executable, has yet to provide its checksum for
+    /// `range`.
     private func isAwaited(_ range: ComparedRange, by server: HostedServer) -> Bool {
         !range.has(server.uid)
             || server.members.contains { member in !range.has(member.uid) && member.peer.map(isComparable) ?? false }
     }
 
-    /// Remembers a difference and logs it, unless one was logged a moment ago.
+    /// Records a divergence and logs it. The log message is skipped within `logPause` of the previous message, unless
+    /// only the new divergence has a majority.
     private func report(_ difference: MemberDifference, others: [ServerUID], of server: HostedServer) {
         var found = FoundDifference(difference: difference, others: others, toldAt: now)
         if let last = server.difference, now < last.toldAt + Self.logPause,
@@ -253,8 +265,8 @@ extension Kernel {
         server.difference = found
     }
 
-    /// The last difference that a server knows of. If there was a majority, it is over once the members that differed
-    /// are replaced.
+    /// Returns the latest divergence that `server` has detected, or `nil` if there is none. If a majority agreed, the
+    /// divergence is considered resolved once all diverging members have left the cluster.
     func knownDifference(of server: HostedServer) -> MemberDifference? {
         guard let found = server.difference else { return nil }
         let isOver =

@@ -42,7 +42,8 @@ extension Kernel {
         server.divergence = Divergence(
             failure: MachineFailure(index: server.applied.next, message: message), haltsBy: now + timeout + timeout)
         trackTimeouts(of: server)
-        // With a handover, clients hardly notice that the leader halts.
+        // If this member is the leader, transfer leadership to a member of the majority first, so that the halt barely
+        // affects clients.
         handOver(server, because: .differs) { $0.filter { majority.contains($0.uid) } }
         // Wait for any leadership transfer in progress, including a transfer that started for another reason.
         if server.core.transferTarget == nil { haltDiffering(server) }

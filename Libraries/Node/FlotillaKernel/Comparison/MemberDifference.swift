@@ -1,24 +1,24 @@
 import FlotillaWire
 
-/// Members of a cluster have applied the same entries with the same code, and have different replies or states now.
-/// Either the state machine is not deterministic, or some memory was corrupted.
+/// A report that members of a cluster have diverged: they applied the same entries with the same code, but produced
+/// different replies or states. Either the state machine is not deterministic, or memory was corrupted.
 public struct MemberDifference: Sendable, Equatable {
-    /// The cluster.
+    /// The name of the cluster whose members have diverged.
     public var cluster: ClusterName
-    /// Whether the states differ, and not only replies.
+    /// Whether the divergence was found in the members' states, rather than in their replies.
     public var isOfState: Bool
     /// The first entry of the range whose replies differ.
     public var first: LogIndex
-    /// The last entry of that range, or the one after which the states differ.
+    /// The last entry of the range whose replies differ, or the entry after which the states differ.
     public var last: LogIndex
-    /// The members, grouped by equal results.
+    /// The members, grouped so that the members of each group have the same checksum.
     public var groups: [[ServerID]]
-    /// Whether the first group has a majority of all voters.
+    /// Whether the first element of `groups` contains a majority of the cluster's voters.
     public var hasMajority: Bool
 }
 
 extension MemberDifference: CustomStringConvertible {
-    /// The cluster, the difference and the groups on one line.
+    /// A one-line summary that names the cluster, the affected entries and the groups of members.
     public var description: String {
         let what = isOfState ? "their states after entry \(last)" : "their replies to entries \(first) to \(last)"
         let sides = groups.map { $0.map(\.description).joined(separator: " and ") }.joined(separator: " against ")

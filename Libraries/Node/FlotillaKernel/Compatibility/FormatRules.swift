@@ -1,10 +1,10 @@
 import FlotillaStorage
 import FlotillaWire
 
-/// What the format level of a cluster or a node permits, and when the level rises.
+/// Defines which features each format level permits for a cluster or a node, and when the level is upgraded.
 ///
-/// Level 0, the format of releases 0.1 and 0.2, permits nothing that is listed below. Each level includes the lower
-/// levels. The level of a node is the level of its data directory. `Kernel+FormatLevels.swift` carries out upgrades.
+/// Level 0, the format of releases 0.1 and 0.2, permits none of the features below. Each level includes the lower
+/// levels. The level of a node is the level of its data directory. `Kernel+FormatLevels.swift` performs the upgrades.
 struct FormatRules {
     private let level: FormatLevel
 
@@ -15,7 +15,7 @@ struct FormatRules {
 
     /// Whether the cluster's configuration can record the move of a member.
     var allowsMoves: Bool { level >= .moves }
-    /// Whether the cluster's leader marks the entries of commands that the leader has decoded.
+    /// Whether the leader sets a mark in each command's entry to record that it has successfully decoded the command.
     @inline(__always)
     var marksCheckedCommands: Bool { level >= .checkedCommands }
     /// Whether the entry that opens a session contains the session's lease.
@@ -25,21 +25,24 @@ struct FormatRules {
 
     /// The level that a node needs to host a member of a cluster that the fleet manages.
     static var levelForManagedClusters: FormatLevel { .healing }
-    /// The level that a node needs to take part in a census.
+    /// The format level that a node needs to take part in a census, which collects the cluster names for a new
+    /// catalogue.
     static var levelForCensus: FormatLevel { .healing }
 
     /// Whether the cluster's configuration can record the intended size.
     var storesIntent: Bool { level >= Self.levelForManagedClusters }
     /// Whether a no-op entry can contain a lower bound for new revisions, lock tokens and job IDs.
     var storesNumberFloor: Bool { level >= .healing }
-    /// Whether a new cluster may take the machine versions of an unreachable node from the roster.
+    /// Whether the creation of a cluster may rely on the roster for the state machine versions that an unreachable node
+    /// supports.
     var usesAnnouncedVersions: Bool { level >= .healing }
-    /// Whether the node can take part in a census.
+    /// Whether the node can take part in a census, which collects the cluster names for a new catalogue.
     var allowsCensus: Bool { level >= Self.levelForCensus }
 
     // MARK: Level 3, since release 0.5
 
-    /// Whether the cluster's configuration, or the node's record of a deletion, can contain a history ID.
+    /// Whether the cluster's configuration, or the node's record of a deletion, can contain a history ID, which
+    /// distinguishes copies of a cluster that have diverged through `server shrink`.
     var storesHistories: Bool { level >= .histories }
 
     // MARK: Upgrades
@@ -64,7 +67,8 @@ struct FormatRules {
     /// The level that all nodes should have: the level that all nodes offer, or that an operator has approved.
     static func fleetLevel(of roster: Roster, hasUnmetPeers: Bool) -> FormatLevel {
         let nodes = roster.nodes.filter(\.mark.mayHaveServers)
-        // A node that was never met may run an earlier release, unless some node has already adopted the level.
+        // A configured node that has never connected may run an earlier release, so don't exceed the highest level that
+        // some node has already adopted.
         let limit = hasUnmetPeers ? nodes.map(\.level).max() ?? .original : FormatLevel.highest
         let offered = min(nodes.map(\.offeredLevel).min() ?? .original, limit)
         return min(max(offered, roster.approvedLevel), .highest)

@@ -2,14 +2,15 @@ import FlotillaConsensus
 import FlotillaFleet
 import FlotillaWire
 
-/// Whether this node's fleet is founded, and which rules follow from that. A node is in one of three states:
+/// Tracks whether this node's fleet is founded, that is, has a fleet ID, and defines the rules that depend on that. A
+/// node is in one of three states:
 ///
 /// 1. *Waiting.* The node has started without data, and an existing fleet may be about to claim the node. The node
 ///    creates no cluster, and otherwise behaves as in the next state.
-/// 2. *Unfounded.* The fleet has no ID and no catalogue of names. The fleet may contain nodes of release 0.3 or earlier,
-///    so the procedures in `Kernel+UnfoundedFleet.swift` apply.
-/// 3. *Founded.* The fleet has received an ID from its first census, which requires format level 2 on all nodes. This
-///    state is permanent.
+/// 2. *Unfounded.* The fleet has no ID and no catalogue of names. The fleet may contain nodes of release 0.3 or
+///    earlier, so the procedures in `Kernel+UnfoundedFleet.swift` apply.
+/// 3. *Founded.* The fleet has received an ID from its first census, which creates the catalogue and requires format
+///    level 2 on all nodes. This state is permanent.
 struct FoundingState {
     /// The fleet IDs in the roster. There are several IDs after fleets have been joined.
     private var fleets: [FleetID] = []
@@ -18,7 +19,7 @@ struct FoundingState {
     /// - Parameter delay: how long an empty node waits for an existing fleet.
     init(waitingFor delay: Duration, now: Instant) { wait = NodeAdmission.Founding(after: delay, now: now) }
 
-    /// Called by `RosterBook` after each change of a row.
+    /// Copies the fleet IDs from the roster's summary. Called by `RosterBook` after each change of a roster row.
     mutating func update(from standing: RosterSummary) { fleets = standing.fleets }
 
     /// Whether the fleet has an ID. To decide on behaviour, use or add a named rule below.
@@ -26,19 +27,23 @@ struct FoundingState {
 
     // MARK: Waiting
 
-    /// Why the node may neither create a cluster nor become ready, or `nil` if the node is not waiting.
+    /// Returns why this empty node is still waiting for an existing fleet, or `nil` if the wait is over. A waiting node
+    /// neither creates clusters nor becomes ready.
     func reasonToWait(with roster: Roster, at now: Instant) -> String? { wait.obstacle(with: roster, at: now) }
 
-    /// Extends the wait, because a fleet has claimed this node but runs a release that cannot admit the node.
+    /// Extends the wait for an existing fleet, because `node` has tried to add this node to its fleet but runs a
+    /// release that cannot admit this node.
     mutating func noteRefusedClaim(by node: Hello.Node, at now: Instant) { wait.noteRefusedClaim(by: node, at: now) }
 
     // MARK: Unfounded
 
     /// Whether the node may adopt a fleet ID.
     var mayAdoptFleet: Bool { !isFounded }
-    /// Whether a data directory that returns clears its own mark `replaced`, as nodes of release 0.3 expect.
+    /// Whether a node that reconnects after its data directory was marked `replaced` clears that mark itself, as nodes
+    /// of release 0.3 expect.
     var clearsReplacedMark: Bool { !isFounded }
-    /// Whether a census must wait until all configured nodes have been met.
+    /// Whether the census that creates the catalogue must wait until every node in the `peers` setting has connected to
+    /// the fleet at least once.
     var censusNeedsAllPeers: Bool { !isFounded }
 
     /// Whether this node adopts a fleet ID from the node with the roster `other`.
@@ -46,13 +51,14 @@ struct FoundingState {
 
     // MARK: Founded
 
-    /// Whether the catalogue decides which cluster has a name. Otherwise only the answers of the nodes decide.
+    /// Whether the catalogue determines which cluster owns a name. Otherwise ownership is determined only by asking the
+    /// nodes.
     var usesCatalogue: Bool { isFounded }
     /// Whether generations in the roster determine the current data directory of a node name.
     var tracksDiskGenerations: Bool { isFounded }
     /// Whether a node can become ready without hearing from configured nodes that the fleet considers dead.
     var ignoresDeadPeers: Bool { isFounded }
-    /// The format level that an unreachable node needs to be proposed for a new cluster.
+    /// The format level that an unreachable node must have in order to be proposed for a member of a new cluster.
     var levelForSilentNodes: FormatLevel { isFounded ? FormatRules.levelForManagedClusters : .original }
 
     /// Whether this node has a fleet ID to offer to the node with the roster `other`, which has no ID.

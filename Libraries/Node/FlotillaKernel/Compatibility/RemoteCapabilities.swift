@@ -13,7 +13,9 @@ struct RemoteCapabilities {
     /// The checksum of the node's executable, or `nil` until the running process has sent the checksum.
     private var program: UInt64?
 
-    /// - Parameter bits: the feature bits of a hello.
+    /// Creates the capabilities that a process has announced.
+    ///
+    /// - Parameter bits: the feature bits from the process's hello frame.
     init(announced bits: UInt64 = 0) { self.bits = bits }
 
     private func has(_ feature: UInt64) -> Bool { bits & feature != 0 }
@@ -33,7 +35,8 @@ struct RemoteCapabilities {
         program = ping.program
     }
 
-    /// Forgets the executable, which may have been replaced before the restart.
+    /// Clears the checksum of the peer's executable after the peer has restarted, because the executable may have been
+    /// replaced.
     mutating func noteRestart() { program = nil }
 
     // MARK: Nodes since release 0.2 (known only to `Peer.features`)
@@ -42,9 +45,10 @@ struct RemoteCapabilities {
     private(set) var sendsWallClock = true
     /// Whether the node acknowledges the deletion of a cluster.
     private(set) var confirmsDeletions = false
-    /// Whether the node reports the empty nodes on which its clusters miss members.
+    /// Whether the node reports which other nodes have returned with an empty data directory and so lack members of its
+    /// clusters.
     var reportsEmptyNodes: Bool { sendsWallClock }
-    /// Whether a damaged member can ask a leader on the node to replace the member.
+    /// Whether a leader on the node accepts a corrupted member's request to be replaced.
     var acceptsReplacementRequests: Bool { keepsRoster || program != nil }
 
     /// Whether the node is known to run the executable with this checksum.
@@ -65,7 +69,7 @@ struct RemoteCapabilities {
     var acceptsEarlyChunks: Bool { has(Hello.earlyChunksFeature) }
     /// Whether the node understands `HealingMessage`.
     var acceptsHealingMessages: Bool { has(Hello.healingFeature) }
-    /// Whether the node can be asked which clusters expect a member on another node.
+    /// Whether the node answers a `dutyQuery`, which asks for the clusters that expect a member on the asking node.
     var reportsDuties: Bool { has(Hello.healingFeature) }
     /// Whether the node can host a member of the catalogue of names.
     var canHostCatalogue: Bool { has(Hello.healingFeature) }
@@ -74,14 +78,16 @@ struct RemoteCapabilities {
 
     // MARK: Clients since release 0.4
 
-    /// Whether the queries of one frame may be answered from different states.
+    /// Whether the client accepts that the queries of one frame are evaluated against different states of the state
+    /// machine.
     var allowsSeparateQueries: Bool { has(Hello.separateQueriesFeature) }
     /// Whether the client understands the error `noRoom`. Other clients receive `busy`.
     var understandsNoRoom: Bool { has(Hello.noRoomFeature) }
 
     // MARK: Nodes since release 0.5
 
-    /// Decides whether two nodes connect. A fleet can claim an unused node only if both nodes support claims.
+    /// Returns the decision on whether two nodes may connect. A fleet can claim an unused node, which makes that node
+    /// join the fleet, only if both nodes support claims.
     func admission(own: NodeAdmission.Side, other: NodeAdmission.Side) -> NodeAdmission {
         NodeAdmission(own: own, other: other, features: bits)
     }

@@ -3,18 +3,20 @@ import FlotillaWire
 
 /// The calls by which the owner of the kernel reports that a connection has opened, failed or closed.
 extension Kernel {
-    /// To be called when another process has connected to this node.
+    /// Registers an incoming connection, and returns its link. Call this method when another process has connected to
+    /// this node.
     ///
     /// - Parameters:
-    ///   - speaker: who that is, as far as the connection shows.
-    ///   - address: the other end of the connection, for the log of the process.
+    ///   - speaker: the identity of the remote process, as established by its certificate.
+    ///   - address: the remote address of the connection, for the node's log output.
     public func accepted(as speaker: Speaker = .anybody, from address: NodeAddress? = nil) -> Link {
         links.add(.unidentified(dialled: nil), Caller(speaker: speaker, address: address), now: now)
     }
 
-    /// To be called when a connection that `output.dials` asked for is open.
+    /// Registers an outgoing connection, and returns its link. Call this method when a connection requested in
+    /// `output.dials` has opened.
     ///
-    /// - Parameter speaker: who has answered, as far as the connection shows.
+    /// - Parameter speaker: the identity of the remote process, as established by its certificate.
     public func connected(_ dial: Dial, as speaker: Speaker = .anybody) -> Link {
         let caller = Caller(speaker: speaker, address: dial.address)
         guard let peer = peers.first(where: { $0.dial == dial.number }) else {
@@ -28,12 +30,12 @@ extension Kernel {
         return link
     }
 
-    /// To be called when a connection that `output.dials` asked for could not be made.
+    /// Reports that a connection requested in `output.dials` could not be opened.
     public func connectFailed(_ dial: Dial) {
         if let peer = peers.first(where: { $0.dial == dial.number }) { dialEnded(peer, failed: true) }
     }
 
-    /// To be called when a connection is closed, by whichever side.
+    /// Reports that a connection was closed by either side.
     public func closed(_ id: LinkID, reason: String) {
         guard let link = links.remove(id) else { return }
         switch link.role {

@@ -7,10 +7,10 @@ import NIOCore
 
 /// Splits received bytes into frames, dispatches each frame to its handler, and writes frames to other nodes.
 extension Kernel {
-    /// Takes all complete frames out of `buffer`, and leaves the beginning of the next one there.
+    /// Consumes and handles all complete frames in `buffer`, and leaves any incomplete frame there.
     ///
-    /// - Throws: `WireError` if the bytes break the protocol. The owner must then close the connection, once it has
-    ///   sent what waits on the link.
+    /// - Throws: `WireError` if the bytes violate the protocol. The caller must then send the link's pending output and
+    ///   close the connection.
     public func receive(_ buffer: inout ByteBuffer, on id: LinkID) throws(WireError) {
         guard let link = links[id] else { return buffer.clear() }
         expectServers(ofFrames: buffer)
@@ -21,7 +21,8 @@ extension Kernel {
             }
             guard let header else { return }
             guard buffer.readableBytes >= header.frameLength else {
-                // A long frame may take seconds to arrive.
+                // Treat a partial frame as a sign that the peer is alive, because a long frame may take seconds to
+                // arrive.
                 if let peer = link.peer {
                     noteSignOfLife(of: peer, FrameType(rawValue: header.type), on: link, isWhole: false)
                 }
@@ -39,8 +40,8 @@ extension Kernel {
         }
     }
 
-    /// How many bytes to reserve for the frame at the start of `buffer`; `nil` until its length has arrived. A client
-    /// can claim any length, so this is at most four times what has arrived of the frame.
+    /// Returns how many bytes to reserve for the frame at the start of `buffer`, or `nil` if its length field has not
+    /// arrived. A client can claim any length, so the result is at most four times the bytes received so far.
     public static func expectedLength(of buffer: ByteBuffer) -> Int? {
         guard let length: UInt32 = buffer.getInteger(at: buffer.readerIndex, endianness: .little) else { return nil }
         return min(min(Int(length), Limits.frameBytes) + 4, 4 * buffer.readableBytes)
@@ -57,7 +58,7 @@ extension Kernel {
         }
     }
 
-    // MARK: Frames of clients
+    // MARK: Frames from clients
 
     func receiveFromClient(_ header: FrameHeader, _ body: ByteBuffer, on link: Link) throws(WireError) {
         guard let type = FrameType(rawValue: header.type) else {
@@ -86,7 +87,8 @@ extension Kernel {
         }
     }
 
-    /// The request in a frame. A frame that is none is answered here.
+    /// Decodes the client request in a frame. If the frame is not a client request, or addresses the catalogue,
+    /// responds with an error and returns `nil`.
     private func request(
         _ type: FrameType, _ header: FrameHeader, _ body: ByteBuffer, on link: Link
     ) throws(WireError) -> ClientRequest? {
@@ -101,7 +103,7 @@ extension Kernel {
         return nil
     }
 
-    // MARK: Frames of other nodes
+    // MARK: Frames from other nodes
 
     private func receive(
         _ header: FrameHeader, _ body: ByteBuffer, from peer: Peer, on link: Link
@@ -119,9 +121,9 @@ extension Kernel {
         }
         noteSignOfLife(of: peer, type, on: link, isWhole: true)
         if type.isConsensus {
-            // Servers learn that a node is down when that happens, and once only. If they took a message from a leader
-            // there afterwards, they would follow it for ever. What is dropped here is sent again once both sides are
-            // up.
+            // Drop Raft messages from a peer that is considered down. Members are notified only once that a node is
+            // down, so a member that accepted a later message from a leader on that node would follow that leader
+            // forever. The dropped messages are resent when the peer is up again.
             guard peer.isUp else { return }
             return try receiveConsensus(type, body: body, from: peer)
         }

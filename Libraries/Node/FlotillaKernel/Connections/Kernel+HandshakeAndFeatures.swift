@@ -3,17 +3,18 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The handshake, in which both sides of a new connection identify themselves and negotiate features.
+/// Implements the handshake, in which both sides of a new connection identify themselves and negotiate features.
 ///
-/// 1. The side that connects sends a hello, and the other side answers with a welcome. Each frame lists the features
+/// 1. The side that connects sends a hello, and the other side responds with a welcome. Each frame lists the features
 ///    of its sender. The receiver stores the list in `Link.features`, and uses only the listed features.
-/// 2. Nodes that keep a roster exchange their rosters (`Kernel+RosterHandshake.swift`).
+/// 2. Nodes that keep a roster (the table of the fleet's nodes) exchange their rosters. See
+///    `Kernel+RosterHandshake.swift`.
 /// 3. Between nodes, `finishHandshake` puts the connection into use.
 extension Kernel {
     // MARK: Hello
 
-    /// Receives the first frame of a connection: the hello of the process that has connected, or the answer to this
-    /// node's own.
+    /// Handles a frame on a connection whose handshake is not complete: the hello on an incoming connection, the
+    /// welcome on an outgoing connection, or the roster that follows either.
     func receiveHello(
         _ header: FrameHeader, _ body: ByteBuffer, on link: Link, dialled: Peer?
     ) throws(WireError) {
@@ -76,7 +77,7 @@ extension Kernel {
 
     // MARK: Accepting a node
 
-    /// Why a node that has sent a hello may not connect; `nil` if it may.
+    /// Returns the error with which to reject a node that has sent a hello, or `nil` if the node may connect.
     func refusal(of node: Hello.Node, _ start: Hello.Start) -> FlotillaError? {
         if node.id == identity.id { return FlotillaError(.refused, "this is node \(identity.name) itself") }
         if node.name == identity.name {
@@ -97,8 +98,8 @@ extension Kernel {
                     + "its data directory is an old copy")
         }
         guard let sign = known.signOfOldCopy(node.incarnation, start) else { return nil }
-        // The node goes on dialling, but its start is reported once. A start that was accepted before is not added to
-        // the refused ones, so nobody can have it refused by claiming its number.
+        // Log the event only once per start of the rejected node, which keeps reconnecting. Never add an accepted start
+        // number to `refusedStarts`, because an impostor could then lock out the real node by claiming its number.
         if start.number == known.start?.number || known.refusedStarts.insert(start.number).inserted {
             output.events.append(.peerHasForgotten(node.name, sign: sign))
         }
@@ -109,23 +110,26 @@ extension Kernel {
             """)
     }
 
-    /// Both sides have sent a hello and accept each other. Uses the connection, or closes it if another one is in use.
+    /// Completes the handshake after both nodes have accepted each other. Puts the connection into use. If another
+    /// connection to the node is in use, the new connection is closed or kept as a standby.
     ///
-    /// - Parameter willingness: as the node has said it with its roster; `willing` for a node without a roster.
+    /// - Parameter willingness: the node's willingness to host leaders, as sent with its roster, or `willing` for a
+    ///   node without a roster.
     func finishHandshake(
         with node: Hello.Node, _ start: Hello.Start, willingness: Willingness, on link: Link, dialled: Peer?
     ) {
         updateRoster(with: Roster.Node(node))
         let peer = findOrAddPeer(node.id, named: node.name, at: node.address)
-        // The disk is there, whatever was said. A node with a roster corrects that itself.
+        // The data directory evidently still exists, so clear its `replaced` mark. A node that keeps a roster manages
+        // its own mark.
         if !link.features.keepsRoster, let row = roster[node.id], row.mark == .replaced { setMark(.active, of: row) }
-        // If another node answers at the address, the attempt has failed for the node that was dialled. So it is not
-        // dialled again at once.
+        // If a different node responded at the address, record the attempt as failed, so that the intended node is not
+        // redialled immediately.
         if let dialled { dialEnded(dialled, failed: dialled !== peer) }
         let isNew = node.incarnation > peer.incarnation
         if isNew {
-            // The process of the earlier incarnation has ended, even if its connection is still open. Only a new
-            // incarnation can have another address.
+            // The peer has restarted, so drop the old process's connection even if it is still open. Update the address
+            // only here, because it can change only with a restart.
             if let old = peer.link { drop(old, of: peer, reason: "it was started again") }
             peer.incarnation = node.incarnation
             peer.address = node.address
@@ -148,13 +152,13 @@ extension Kernel {
         peer.start = start
         peer.lastBatch = max(peer.lastBatch, start.lastBatch)
         link.role = .peer(peer)
-        // A silent connection must not keep a new one out.
+        // Drop an unresponsive connection, so that it does not block the new connection.
         if let silent = peer.link, !peer.isUp { drop(silent, of: peer, reason: "it has connected again") }
         if peer.link == nil {
             establish(link, of: peer)
         } else if identity.id < node.id || !peer.standby.isEmpty {
-            // Both nodes have dialled. Only the one with the lower identity closes a connection, or each might close
-            // the one that the other uses.
+            // Both nodes have connected to each other. Only the node with the lower ID closes the duplicate, because
+            // otherwise each node might close the connection that the other uses.
             close(link)
         } else {
             peer.standby.append(link)

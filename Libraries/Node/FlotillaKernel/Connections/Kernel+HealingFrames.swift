@@ -5,16 +5,18 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The frames of `HealingMessage` and `HealingRequest`.
+/// Sends and dispatches `HealingMessage` frames between nodes, and `HealingRequest` frames from clients.
 extension Kernel {
-    /// Sends a message to a node; drops it if the node is not connected or has an earlier release.
+    /// Sends a message to `peer`. Drops the message if the peer is not connected, or runs a release that does not
+    /// support healing messages.
     func send(_ message: HealingMessage, to peer: Peer) {
         guard let link = peer.link, link.features.acceptsHealingMessages else { return }
         link.write { $0.writeFrame(number: HealingMessage.frameType) { message.encodeBody(into: &$0) } }
         markDirty(link)
     }
 
-    /// Sends a message to any node. This one gets its own before the turn ends.
+    /// Sends a message to `node`, which may be this node. A message to this node is delivered before the current event
+    /// loop turn ends.
     func send(_ message: HealingMessage, to node: NodeID) {
         if let peer = peersByID[node] {
             send(message, to: peer)

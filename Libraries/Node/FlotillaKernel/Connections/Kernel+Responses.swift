@@ -1,15 +1,15 @@
 import FlotillaWire
 
-/// Answers to clients' requests, and refused connections.
+/// Sends responses to clients, and rejects connections.
 extension Kernel {
-    /// Answers a request of a client.
+    /// Sends the response to a client's request, and completes the request's audit record if there is one.
     func respond(_ response: ClientResponse, to link: Link, correlation: UInt64) {
         auditOutcome(response, link: link.id, correlation: correlation)
         link.write { $0.writeFrame(response.frameType, correlation: correlation) { response.encodeBody(into: &$0) } }
         markDirty(link)
     }
 
-    /// Answers a request that has waited, if its connection is still open.
+    /// Sends the response to the request that `ticket` identifies, if its connection is still open.
     func respond(_ response: ClientResponse, to ticket: RequestTicket) {
         guard let link = links[ticket.link] else {
             return auditOutcome(response, link: ticket.link, correlation: ticket.correlation)
@@ -17,27 +17,30 @@ extension Kernel {
         respond(response, to: link, correlation: ticket.correlation)
     }
 
-    /// Answers a request with something long that a server has read.
+    /// Sends a potentially large response, and charges the unsent output to the share of `server` in the
+    /// `AnswerBudget`.
     func respond(_ response: ClientResponse, from server: HostedServer, to ticket: RequestTicket) {
         guard let link = links[ticket.link] else { return }
         respond(response, to: link, correlation: ticket.correlation)
         answerBudget.chargeOutput(on: link, to: server.flow)
     }
 
-    /// Gives one answer to all requests that were taken from a `WaitList`.
+    /// Sends the same response to all `waiters`, which the caller has removed from a `WaitList`.
     func respond<Awaited>(_ response: @autoclosure () -> ClientResponse, to waiters: [WaitList<Awaited>.Waiter]) {
         for waiter in waiters { respond(response(), to: waiter.ticket) }
     }
 
-    /// Lets a request wait for the outcome of something that has begun, unless the list is full.
+    /// Adds a request to `list` to wait for an operation that has already started. If the list is full, responds with
+    /// `outcomeUnknown` instead.
     func wait<Awaited>(_ ticket: RequestTicket, for awaited: Awaited, in list: inout WaitList<Awaited>) {
         guard list.isFull else { return list.add(ticket, for: awaited) }
         respond(.error(FlotillaError(.outcomeUnknown, "too many requests wait for the outcome")), to: ticket)
     }
 
-    /// Closes a connection because the other side breaks a rule, or refuses this one.
+    /// Closes a connection because this node rejects the remote process, or because the remote process has rejected
+    /// this node.
     ///
-    /// - Parameter sendsError: whether the other side gets the error before the connection closes.
+    /// - Parameter sendsError: whether to send `error` to the remote process before closing the connection.
     func refuseConnection(_ link: Link, _ error: FlotillaError, sendsError: Bool) {
         counters.refusedConnections += 1
         output.events.append(.peerRefused(reason: error.message))

@@ -5,42 +5,44 @@ import NIOCore
 
 /// Identifies a connection of the kernel; never used twice in the life of a process.
 public struct LinkID: Hashable, Sendable {
-    /// The slot in the kernel's table, and above it how often the slot has been used.
+    /// The connection's slot in the `LinkTable` in the low 32 bits, and the slot's generation in the high 32 bits.
     @usableFromInline let rawValue: UInt64
 
     init(slot: Int, generation: UInt32) { rawValue = UInt64(generation) << 32 | UInt64(slot) }
     init(rawValue: UInt64) { self.rawValue = rawValue }
 
-    /// Stands for no connection.
+    /// A placeholder ID that matches no connection.
     static let none = LinkID(rawValue: .max)
 
     var slot: Int { Int(rawValue & 0xffff_ffff) }
 }
 
-/// A connection as the kernel sees it: the process at the other end, and the frames that wait to be sent there.
+/// The kernel's state for one connection: the identity of the remote process, and the frames that are waiting to be
+/// sent.
 public final class Link {
-    /// What is at the other end.
+    /// The kind of process at the remote end of the connection.
     enum Role {
-        /// The handshake is not over yet. `dialled` is the node that this one has tried to reach; `nil` where the other side
-        /// has connected.
+        /// The handshake is not complete. `dialled` is the peer that this node tried to reach, or `nil` for an incoming
+        /// connection.
         case unidentified(dialled: Peer?)
         case peer(Peer)
-        /// A client that may do everything.
+        /// A client that has all permissions.
         case client
-        /// A client for which the access file is asked with each frame.
+        /// A client with limited permissions, whose frames are each checked against the access file.
         case limitedClient
-        /// This node closes the connection, and ignores what still arrives.
+        /// This node is closing the connection, and ignores any further frames.
         case refused
 
         var isUnidentified: Bool { if case .unidentified = self { true } else { false } }
     }
 
-    /// The hello of a node whose roster has not come yet, and what this node has sent with its own.
+    /// The handshake state while this node waits for a peer's roster: the peer's hello, and the introduction that this
+    /// node sent with its own roster.
     struct Greeting {
         var node: Hello.Node
         var start: Hello.Start
         var introduction: PeerMessage.Introduction
-        /// The state of this node when the node sent its roster.
+        /// This node's `FoundingState` at the time when it sent its roster.
         var founding: FoundingState
     }
 
@@ -49,54 +51,56 @@ public final class Link {
     var role: Role { didSet { isUnidentified = role.isUnidentified } }
     private(set) var isUnidentified: Bool
     var greeting: Greeting?
-    /// Who is at the other end, and at which address.
+    /// The identity and address of the remote process.
     let caller: Caller
     /// When the connection was opened.
     let opened: Instant
-    /// Whether the owner must close the connection once it has sent all that waits.
+    /// Whether the kernel's owner must close the connection after sending the pending output.
     public internal(set) var closesAfterFlush = false
 
-    /// Buffers that nothing is appended to any more. They are sent before `tail`.
+    /// The finished output buffers, to which nothing more is appended. They are sent before `tail`.
     private var complete: [ByteBuffer] = []
     /// The buffer that frames are written to.
     private var tail = ByteBuffer()
-    /// The `tail` that was last handed to the socket.
+    /// The previous `tail` buffer, which was passed to the socket and is kept so that its storage can be reused.
     private var sent: ByteBuffer?
     private static let keptBytesMax = 512 << 10
-    /// The frame at the end of `tail` while more results may be added to it. Its header has no length yet.
+    /// The unfinished results frame at the end of `tail`, to which more results may be added. Its length field is not
+    /// written yet.
     private var results: OpenResults?
-    /// The length of `complete`.
+    /// The total number of bytes in the buffers of `complete`.
     private var completeBytes = 0
-    /// How many bytes the owner holds because the socket has not taken them.
+    /// The number of drained bytes that the kernel's owner last reported as not yet written to the socket.
     private(set) var backlog = 0
-    /// How many bytes were handed to the owner since it has reported that.
+    /// The number of bytes passed to the kernel's owner by `drain` since the owner last reported its `backlog`.
     private var handedBytes = 0
-    /// Since when the socket has taken nothing of the backlog.
+    /// The time since which no bytes of `backlog` have been written to the socket, or `nil` if there is no backlog.
     private var stalledSince: Instant?
     var account = AnswerBudget.Account()
-    /// Whether the kernel still has the connection.
+    /// Whether the connection is still in the kernel's `LinkTable`.
     fileprivate(set) var isOpen = true
-    /// The features in the hello of the other side.
+    /// The features that the remote process announced in its hello.
     var features = RemoteCapabilities()
 
-    /// Whether so much is unsent that no more answers are made for this connection. An owner that does not call
-    /// `Kernel.socketHolds` may set it.
+    /// Whether so much output is unsent that the kernel pauses the connection's queries. An owner of the kernel that
+    /// does not call `Kernel.socketHolds` may set this property to apply backpressure.
     public var isChoked: Bool {
         get { unsentBytes >= AnswerBudget.connectionBytes }
         set { backlog = newValue ? AnswerBudget.connectionBytes : 0 }
     }
-    /// Whether the link waits for `drain`, in `Kernel.output.links` or with the owner.
+    /// Whether the link has been added to `Kernel.output.links`, and `drain` has not been called since.
     var isDirty = false
 
-    /// Commands of the client that have no answer yet, and their bytes.
+    /// The number of the client's commands that have no reply yet. `openCommandBytes` is their total size.
     var openCommands = 0
     var openCommandBytes = 0
-    /// The server that the last commands frame was for. Most connections speak to one server only, so this saves a
-    /// look-up.
+    /// The member that the last `commands` frame addressed. Most connections use only one member, so this cache saves a
+    /// lookup.
     var lastServer: HostedServer?
-    /// What the access file gives to the other end; `nil` without such a file or a certificate.
+    /// The permissions that the access file grants to the remote process, or `nil` if there is no access file or no
+    /// certificate.
     var grants: Grants?
-    /// Its rights to the cluster of the server that a limited client has used last.
+    /// Caches a limited client's permissions for the cluster of the member that the client addressed most recently.
     var rights: (server: ServerUID, rights: Rights)?
 
     private struct OpenResults {
@@ -127,14 +131,15 @@ public final class Link {
 
     var peer: Peer? { if case .peer(let peer) = role { peer } else { nil } }
 
-    /// Appends frames by writing to the buffer.
+    /// Calls `body` to append frames to the output buffer, after finishing any open results frame.
     @inline(__always)
     func write(_ body: (inout ByteBuffer) -> Void) {
         if results != nil { closeResults() }
         body(&tail)
     }
 
-    /// Appends bytes to the frame that was written last. Short slices are copied, long ones shared.
+    /// Appends bytes to the frame that was written last. A short slice is copied, and a long slice is sent as a
+    /// separate buffer without copying.
     func append(_ slice: ByteBuffer) {
         if slice.readableBytes <= Self.copyLimit {
             tail.writeRaw(slice)
@@ -145,13 +150,13 @@ public final class Link {
         }
     }
 
-    /// Up to this many bytes, copying is cheaper than another buffer for the socket.
+    /// The size up to which copying a slice is cheaper than passing a separate buffer to the socket.
     private static let copyLimit = 16 << 10
 
-    /// Appends results of commands, or answers to queries. They share a frame with those before them if type, server
-    /// and term are the same and the frame is not long yet.
+    /// Appends the results of commands or queries. The results are added to the open frame if it has the same type,
+    /// member and term and is not too long, and otherwise start a new frame.
     ///
-    /// - Parameter write: appends items that together fit into one frame, and returns how many.
+    /// - Parameter write: appends items that together fit into one frame, and returns their number.
     func writeResults(_ type: FrameType, server: ServerUID, term: Term, _ write: (inout ByteBuffer) -> Int) {
         if let open = results,
             open.type != type || open.server != server || open.term != term
@@ -174,7 +179,7 @@ public final class Link {
             results?.count += count
             return
         }
-        // Together with the items before them these are too long for one frame. They get their own.
+        // The new items make the frame too long, so move them into a new frame.
         tail.moveWriterIndex(to: start)
         closeResults()
         writeResults(type, server: server, term: term) { buffer in
@@ -186,7 +191,7 @@ public final class Link {
     private func closeResults() {
         guard let open = results else { return }
         results = nil
-        // `write` has appended nothing: the frame is taken back.
+        // Remove the frame's header if no items were written to the frame.
         guard open.count > 0 else { return tail.moveWriterIndex(to: open.frameStart) }
         ResultBatch.setCount(open.count, from: open.headStart, in: &tail)
         tail.endFrame(from: open.frameStart)
@@ -199,10 +204,11 @@ public final class Link {
         tail = ByteBuffer()
     }
 
-    /// How many bytes the socket has not taken yet.
+    /// The total number of output bytes that have not been written to the socket yet.
     var unsentBytes: Int { backlog + completeBytes + tail.readableBytes }
 
-    /// Whether a flow may add an answer. Requests about the node don't wait behind a client's own bulk reads.
+    /// Returns whether the send buffer has space for another response of `flow`. Requests about the node have a higher
+    /// limit, so that they are not blocked by the same client's bulk reads.
     func hasCapacity(for flow: Int) -> Bool {
         flow == TurnBudget.nodeFlow ? unsentBytes < 8 * AnswerBudget.connectionBytes : !isChoked
     }
@@ -212,10 +218,10 @@ public final class Link {
         (backlog, handedBytes) = (bytes, 0)
     }
 
-    /// Whether bytes wait, and the socket has taken none for some time.
+    /// Returns whether the connection has unsent output, and the socket has accepted none of it for at least `time`.
     func isStalled(for time: Duration, at now: Instant) -> Bool { stalledSince.map { $0 + time <= now } ?? false }
 
-    /// Hands all that waits to `send`, in order.
+    /// Passes all pending output buffers to `send`, in order.
     public func drain(_ send: (ByteBuffer) -> Void) {
         closeResults()
         handedBytes += completeBytes + tail.readableBytes
@@ -224,9 +230,9 @@ public final class Link {
         complete.removeAll(keepingCapacity: true)
         if tail.readableBytes > 0 {
             send(tail)
-            // The socket holds the memory of `tail` now, so writing to it would copy everything. It has mostly let go of
-            // the buffer before, which is used again if it has about the right size. A node has many clients, so they
-            // keep no second buffer.
+            // The socket now shares the storage of `tail`, so another write would copy the buffer. Switch to the
+            // previous buffer, which the socket has usually released, unless it is far too large. Only peer connections
+            // keep this second buffer, because a node has many clients.
             let length = tail.readableBytes
             var next = sent.take() ?? ByteBuffer()
             if peer != nil, tail.capacity <= Self.keptBytesMax { sent = tail }
@@ -241,7 +247,8 @@ public final class Link {
 /// The connections of a kernel, by `LinkID`. A look-up needs no hashing.
 struct LinkTable {
     private var slots: [Link?] = []
-    /// How often each slot has been used, so that the identity of a closed connection finds nothing.
+    /// The number of times that each slot has been used, which keeps the ID of a closed connection from matching a new
+    /// connection.
     private var generations: [UInt32] = []
     private var free: [Int] = []
 
@@ -270,7 +277,8 @@ struct LinkTable {
         return link
     }
 
-    /// Has no connection keep a server in memory, with its whole state.
+    /// Clears all cached references to `server`, so that connections do not keep the member and its state machine in
+    /// memory.
     func forget(_ server: HostedServer) {
         for case let link? in slots where link.lastServer === server { link.lastServer = nil }
     }

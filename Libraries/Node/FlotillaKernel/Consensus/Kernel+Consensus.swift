@@ -5,9 +5,9 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Runs the consensus of each server: gives it events, and carries out the actions that it answers with.
+/// Drives each member's Raft core: passes events to the core, and performs the actions that the core returns.
 extension Kernel {
-    /// Gives an event to a server's consensus and carries out what follows.
+    /// Passes an event to the member's Raft core, and performs the resulting actions.
     func step(_ server: HostedServer, _ event: Event) {
         step(server) { $0.step(event, now: now, actions: &$1) }
     }
@@ -21,26 +21,27 @@ extension Kernel {
         markDirty(server)
     }
 
-    /// Tells a server's consensus that entries are durable, here or on a follower. The server is marked dirty only if
-    /// the end of the turn has something to do: mostly the entry is committed already, or not yet.
+    /// Runs a Raft step that reports entries as durable, locally or on a follower. As an optimization, the member is
+    /// marked dirty only if work remains for the end of the event loop turn. Most acknowledgements do not change the
+    /// commit index.
     @inline(__always)
     func acknowledge(by server: HostedServer, _ step: (inout RaftServer, inout Actions) -> Void) {
         let durableIndex = server.core.durableIndex
         var actions = acquireScratch()
         step(&server.core, &actions)
-        // Entries that were applied before they were durable here may have had to wait for that, as a snapshot does. So
-        // has the end of the cluster, applied or not.
+        // Some work waits for local durability: a snapshot of entries that were applied before they were durable, and
+        // the deletion of the cluster.
         let isAwaited =
             server.core.durableIndex > durableIndex
             && (server.applied > durableIndex || server.core.committedEnd != nil)
-        // The other members must learn of a new commit index, too.
+        // Also mark the member dirty if the core has something to send, such as a new commit index.
         let isNews = isAwaited || server.core.needsFlush || !actions.areMessages
         perform(&actions, for: server)
         updateRemovalStatus(of: server)
         if isNews { markDirty(server) } else { arm(server) }
     }
 
-    /// Carries out actions in order, and gives their memory back.
+    /// Performs the Raft core's actions in order, and returns their buffer to the kernel for reuse.
     @inline(__always)
     func perform(_ actions: inout Actions, for server: HostedServer) {
         if !actions.list.isEmpty { performAll(&actions, for: server) }
@@ -53,7 +54,7 @@ extension Kernel {
 
     @inline(__always)
     private func perform(_ action: Action, for server: HostedServer) {
-        // Nearly all actions are messages.
+        // Handle messages inline as a fast path, because nearly all actions are messages.
         guard case .send(let message, let uid) = action else { return performAny(action, for: server) }
         send(message, from: server, to: uid)
     }
@@ -116,17 +117,19 @@ extension Kernel {
         guard let (message, address) = try ConsensusMessage.read(type, from: &rest) else { return }
         guard let server = servers[address.target], server.clusterID == address.cluster else {
             counters.unknownServerMessages += 1
-            // The leader's node may not have been connected when the server was deleted.
+            // Tell the sender if the target member was deleted or is lost, because the leader's node may have been
+            // disconnected when that happened.
             if wasHosted(address.target) { sendLostServer(address.target, to: peer) }
             if !sendClusterEnds(of: [address.cluster], to: peer) {
                 send(.unknownServer(address.target, address.cluster), to: peer)
             }
             return
         }
-        // This server was left behind itself, and is quarantined in a moment.
+        // Ignore messages to a member that another member's `server shrink` has excluded. The member is about to be
+        // quarantined.
         if !leftBehindHere.isEmpty, leftBehindHere[server.uid] != nil { return }
-        // A member that was left behind belongs to another history. Only its requests for votes are answered: a refused
-        // vote is all that older nodes understand.
+        // The sender was excluded by this member's `server shrink`, so its log belongs to a diverged history. Ignore
+        // its messages except for vote requests, because older releases understand only a rejected vote.
         if !server.isPlain, let record = server.leftBehind.last(where: { $0.uid == address.sender }) {
             if !server.isShrinkPending { send(.leftBehind([record.message]), to: peer) }
             guard case .voteRequest = message else { return }
@@ -136,7 +139,8 @@ extension Kernel {
             markMemberUp(address.sender, of: server, on: peer)
         }
         guard case .appendEntries(let append) = message else {
-            // A member helps with the first election only once it holds its cluster's name on disk.
+            // Ignore vote requests until the member's creation record is durable, so that every voter in the first
+            // election holds the cluster's name on disk.
             if case .voteRequest = message, durableStarts[server.uid] != nil { return }
             if case .appendReply = message {
                 acknowledge(by: server) { $0.step(message, from: address.sender, now: now, actions: &$1) }
@@ -154,7 +158,7 @@ extension Kernel {
         try receive(taken, rest, from: address.sender, for: server)
     }
 
-    /// Verifies entries from another member, and gives them to the server's consensus.
+    /// Verifies the entries of an AppendEntries message, and passes them to the member's Raft core.
     func receive(
         _ append: AppendEntries, _ entries: ByteBuffer, from sender: ServerUID, for server: HostedServer
     ) throws(WireError) {
@@ -178,14 +182,15 @@ extension Kernel {
         returnScratch(&actions)
         if !received.configurations.isEmpty { refreshMembers(of: server) }
         updateRemovalStatus(of: server)
-        // Mostly nothing is to be done until the entries are durable, or committed.
+        // Avoid marking the member dirty if possible. There is usually no more work until the entries are durable or
+        // committed.
         let isNews = !isOnlyAccepted || !server.isPlain || server.applied < server.core.commitIndex
         if isNews { markDirty(server) } else { arm(server) }
     }
 }
 
 extension HostedServer {
-    /// The node of another server.
+    /// Returns the peer node that hosts the member `uid`, or `nil` if that node is unknown.
     @inline(__always)
     func peer(of uid: ServerUID) -> Peer? {
         for position in members.indices where members[position].uid == uid && members[position].peer != nil {
@@ -194,11 +199,12 @@ extension HostedServer {
         return unknownSenders[uid]
     }
 
-    /// Remembers the node of a sender that is not among the members, so that it can be answered.
+    /// Records the node of a sender that is not in this member's configuration, so that replies can be routed to the
+    /// sender.
     func noteSender(_ uid: ServerUID, on peer: Peer) {
         guard !members.contains(where: { $0.uid == uid }) else { return }
-        // It may lead by a configuration that this server has not seen yet. Any node may claim that, so the number is
-        // limited.
+        // The sender may be the leader in a configuration that this member has not received yet. Any node can claim
+        // that, so limit the size of the table.
         if unknownSenders.count >= Limits.members { unknownSenders.removeAll() }
         unknownSenders[uid] = peer
     }

@@ -4,35 +4,40 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Commands that a follower has not taken, because its node had no room.
+/// Describes the entries that a follower has declined to append, because its node lacked memory or disk space.
 struct HeldBack {
-    /// The first of them.
+    /// The index of the first entry that the follower declined.
     var index: LogIndex
     var since: Instant
-    /// Until when the follower takes commands all the same, because its cluster can't commit without it.
+    /// The time until which the follower accepts commands despite its limits, because the cluster cannot commit without
+    /// this follower.
     var neededUntil: Instant?
 }
 
-/// Followers take no commands while their node has no room. The leader hears nothing. It sends them again when the
-/// follower has room and asks for them, or when the follower answers its question after a timeout with a conflict.
+/// Applies backpressure on followers, which silently drop commands while their node lacks memory or disk space. The
+/// leader resends the commands when the follower asks for them, or when the leader's probe after a timeout reveals the
+/// gap.
 ///
-/// A full follower must not keep its cluster from electing a leader or changing its members. So it takes noops and
-/// configurations. If it is needed for a majority, it also takes the commands before them. Those are few, since a leader
-/// refuses new ones while no majority has room.
+/// A follower at its limits must not block elections or membership changes, so it still accepts no-op and configuration
+/// entries. If it is needed for a majority, it also accepts the commands before those entries. There are few such
+/// commands, because a leader rejects new commands while no majority has free capacity.
 extension Kernel {
-    /// Whether followers may have to hold commands back. One turn may bring many messages, which gather in the open batch.
+    /// Whether the node is so low on memory or disk space that followers may have to decline commands. The open batch
+    /// is included, because many messages can accumulate there in one event loop turn.
     var needsBackpressure: Bool {
         entryMemory.needsReserve(for: open.bytes.readableBytes) || walStatus.limitReached || walStatus.diskFull
             || capacity.backlog.isFull
     }
 
-    /// The part of a message that a follower takes; `nil` if that has nothing new.
+    /// Returns `append`, shortened to the entries that the follower can accept under backpressure. Returns `nil` if the
+    /// shortened message would neither add entries nor advance the commit index.
     ///
-    /// - Parameter entries: not verified yet.
+    /// - Parameter entries: the encoded entries, which have not been verified yet.
     func admit(_ append: AppendEntries, _ entries: ByteBuffer, for server: HostedServer) -> AppendEntries? {
         sealOpenBatch()
         let last = server.core.lastIndex
-        // The leader must learn that it is stale, or where the logs match.
+        // Pass the message on unchanged if it has an old term, leaves a gap or adds no entries, because the leader
+        // needs the reply to step down or to find where the logs match.
         guard append.term >= server.core.term, append.previousIndex <= last, last < append.lastIndex,
             !hasCapacityForEntries(of: server), !isNeeded(server, by: append)
         else { return append }
@@ -41,12 +46,14 @@ extension Kernel {
         guard taken.count < append.count else { return append }
         server.counters.appendsHeldBack += 1
         if logs.nextWriteRetry == nil { logs.flush(server, through: last) }
-        // After a restart only a message that matches its log tells it what is committed. Applying that frees memory.
+        // Keep a message that advances the commit index even if it adds no entries. After a restart, the follower
+        // learns the commit index only from a message that matches its log, and applying entries frees memory.
         let commitsMore = min(append.commitIndex, last) > server.core.commitIndex
         return taken.lastIndex > last || commitsMore ? taken : nil
     }
 
-    /// Asks the leader for the commands that a follower has held back, if it has room by now.
+    /// Asks the leader to resend the commands that a follower has declined, if the node has enough memory and disk
+    /// space again.
     func requestHeldBackEntries(of server: HostedServer) {
         guard server.heldBack != nil, !needsBackpressure else { return }
         server.heldBack = nil
@@ -59,41 +66,48 @@ extension Kernel {
         guard !walStatus.limitReached, !walStatus.diskFull, !capacity.backlog.isFull else { return false }
         if entryMemory.bytes <= memoryLimit(for: server) { return true }
         guard !entryMemory.isFarOverLimit else { return false }
-        // A flush may free memory in a moment, and the leader would have to send all of it again.
+        // Accept the entries during a brief memory shortage, because a flush may soon free memory and the leader would
+        // otherwise have to resend them.
         guard isFull || isDataDiskFull else { return true }
-        // Others have the memory, perhaps a cluster that can't commit. This server goes on, one flush at a time.
+        // If this member has flushed all of its committed entries, the memory is used by other members, perhaps of a
+        // cluster that cannot commit. Let this member proceed, one flush at a time.
         return server.log.covered >= server.core.commitIndex
     }
 
-    /// Whether the leader has sent the same commands again, and still has not committed them.
+    /// Returns whether the cluster needs this follower in order to commit, as shown by the leader resending declined
+    /// entries that are still uncommitted. Also updates `server.heldBack`.
     private func isNeeded(_ server: HostedServer, by append: AppendEntries) -> Bool {
         let (next, timeout) = (server.core.lastIndex.next, configuration.raft.electionTimeout)
-        // Nothing would free that memory again.
+        // Never accept more entries far above the memory limit if flushes are failing, because nothing would free that
+        // memory.
         if isUnableToFlush(server), entryMemory.isFarOverLimit { return false }
         if let until = server.heldBack?.neededUntil, now < until { return true }
         guard let held = server.heldBack, held.index == next, held.neededUntil == nil else {
             server.heldBack = HeldBack(index: next, since: now)
             return false
         }
-        // The leader knows that this node is full by then.
+        // Wait half an election timeout, by which time the leader knows that this node is full and limits new commands.
         guard isFull, append.commitIndex < next, now - held.since >= timeout / 2 else { return false }
         server.heldBack?.neededUntil = now + timeout
         return true
     }
 
-    /// The data disk counts as full for a minute. A server that has flushed all its entries since shows that there is room.
+    /// Returns whether a full data disk prevents `server` from flushing. `isDataDiskFull` stays set for a minute, so a
+    /// member that has since flushed all of its entries is considered able to flush.
     private func isUnableToFlush(_ server: HostedServer) -> Bool {
         isDataDiskFull && (logs.nextWriteRetry != nil || server.log.covered < server.core.lastIndex)
     }
 
-    /// How many entries of a message come before the first after `last` that needs room.
+    /// Returns the number of entries in the message that precede the first new entry (index above `last`) that is
+    /// subject to backpressure. No-op, configuration and `endOfLife` entries are exempt.
     private static func countBeforeNewCommand(
         _ append: AppendEntries, _ entries: ByteBuffer, after last: LogIndex
     ) -> Int {
         entries.withUnsafeReadableBytes { bytes in
             var offset = 0
             for count in 0..<append.count {
-                // The verification of the whole message reports damage.
+                // If an entry is malformed, accept the whole message, so that the subsequent verification reports the
+                // corruption.
                 guard offset <= bytes.count,
                     let header = try? EntryHeader.load(from: UnsafeRawBufferPointer(rebasing: bytes[offset...]))
                 else { return append.count }

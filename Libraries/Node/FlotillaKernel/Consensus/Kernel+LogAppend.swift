@@ -5,15 +5,16 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// Appends entries to a server's log and truncates it. New entries gather in an open batch, which goes to the memory
-/// table and the write-ahead log when it is sealed.
+/// Appends entries to a member's log, and truncates the log. New entries accumulate in the open batch, which is passed
+/// to the memory table and the write-ahead log when it is sealed.
 extension Kernel {
     func truncate(_ server: HostedServer, from index: LogIndex) {
         seal(server)
         server.counters.truncations += 1
         displace(server.pending.drainWithIndexes(from: index), of: server)
         entryMemory.update(server.table) { table in
-            // After a restart, uncommitted entries may be in segments only.
+            // The truncation point may precede the memory table, because after a restart uncommitted entries may exist
+            // only in segments.
             if index >= table.firstIndex { table.truncate(from: index) } else { table.reset(after: index.previous) }
         }
         logs.truncate(server, from: index)
@@ -33,7 +34,8 @@ extension Kernel {
         server.proposedVersion = version
         var body = ByteBuffer()
         body.writeLittle(version.rawValue)
-        // The first entry after a shrink has the floor for numbers that the lost members may have given out.
+        // In the first entry after a shrink, store a time-based lower bound for new revisions, lock tokens and job IDs,
+        // so that they exceed any that the lost members may have issued.
         if FormatRules(server.core.formatLevel).storesNumberFloor, server.core.configurationIndex == index.previous,
             Self.skipsTerms(server.core.logTerms, at: index.previous)
         {
@@ -68,7 +70,8 @@ extension Kernel {
         open.lastTerm = server.core.term
     }
 
-    /// Makes sure that the open batch belongs to a server, ends before `index` and has room.
+    /// Prepares the open batch for an entry of `server` at `index`. Seals the current batch first if it belongs to
+    /// another member, or has no space for `bytes` more bytes.
     func openBatch(of server: HostedServer, at index: LogIndex, reserving bytes: Int) {
         if open.server !== server || open.bytes.readableBytes + bytes > Limits.appendBytes { sealOpenBatch() }
         if open.count == 0 {
@@ -81,17 +84,19 @@ extension Kernel {
             open.first + open.count == index, "an entry for \(index) comes behind \(open.count) from \(open.first) on")
     }
 
-    /// Makes sure that all entries of a server are in its memory table and in the write-ahead log.
+    /// Seals the open batch if it belongs to `server`, so that all of the member's entries are in its memory table and
+    /// queued for the write-ahead log.
     func seal(_ server: HostedServer) { if open.server === server { sealOpenBatch() } }
 
-    /// Hands the open batch to the memory table and the write-ahead log.
+    /// Adds the entries of the open batch to their member's memory table, and queues them for the write-ahead log.
     func sealOpenBatch() {
         guard let server = open.server.take() else { return }
         if open.count > 0, !server.isDeleted {
             store(open.bytes, first: open.first, count: open.count, lastTerm: open.lastTerm, open.epoch, of: server)
         }
         open.count = 0
-        // A large batch stays in its buffer.
+        // Reuse the buffer after a small batch, which was copied. A large batch keeps its buffer, so start a new
+        // buffer.
         if open.bytes.readableBytes < MemoryTable.smallBatchBytes {
             open.bytes.clear()
         } else {
@@ -117,7 +122,8 @@ extension Kernel {
         guard skip < received.count else { return }
         let bytes = received.bytes(skipping: skip)
         let (first, count) = (received.first + skip, received.count - skip)
-        // Few entries are copied anyway, and many can stay in their buffer if they fill at least half of it.
+        // Bypass the open batch if the entries are small, and so are copied anyway, or if they fill at least half of
+        // their receive buffer, which can then be retained without much waste.
         let isSmall = bytes.readableBytes < MemoryTable.smallBatchBytes
         if open.server !== server, isSmall || 2 * bytes.readableBytes >= bytes.storageCapacity {
             store(bytes, first: first, count: count, lastTerm: received.lastTerm, server.core.logEpoch, of: server)
@@ -127,7 +133,8 @@ extension Kernel {
             open.count += count
             open.lastTerm = received.lastTerm
         }
-        // The log has the leader's time, whatever this node's clock shows. Truncated entries may have had a later one.
+        // Set the log clock to the leader's timestamp, regardless of this node's wall clock. This may move the log
+        // clock backwards if truncated entries had later timestamps.
         server.logClock.follow(received.lastTime, at: now)
     }
 }

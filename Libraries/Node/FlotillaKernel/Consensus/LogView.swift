@@ -3,7 +3,8 @@ import FlotillaStorage
 import FlotillaWire
 import NIOCore
 
-/// The entries of a server that can be sent at once: those in its memory table, and those fetched from segments.
+/// A view of the entries that a member can send without disk I/O: the entries in its memory table, and those already
+/// fetched from segments.
 struct LogView: LogExtents {
     private let server: HostedServer
 
@@ -14,7 +15,8 @@ struct LogView: LogExtents {
         return fetched(first)?.extent(from: first, through: last, bytes: bytes)
     }
 
-    /// The first entries of a range that `extent` has returned, as far as they are stored back to back.
+    /// Returns the longest contiguously stored run of entries that starts at `first`. The range must have been returned
+    /// by `extent(from:through:bytes:)`.
     func run(from first: LogIndex, through last: LogIndex) -> (last: LogIndex, bytes: ByteBuffer) {
         if server.table.contains(first) {
             let run = server.table.run(from: first, through: last)

@@ -1,18 +1,19 @@
 import FlotillaWire
 import NIOCore
 
-/// The entries that were last added to a log, and are neither in its memory table nor in the write-ahead log yet. They
-/// are encoded once, back to back.
+/// The newest entries of one member, which are not in its memory table or in the write-ahead log yet. The entries are
+/// encoded once, contiguously.
 ///
-/// A kernel has one such batch for all its servers, so the same memory is used again and again.
+/// A kernel has one open batch for all of its members, so that the same buffer is reused.
 struct OpenBatch {
-    /// The server whose entries these are; `nil` while there are none.
+    /// The member to which the entries belong, or `nil` if the batch is empty.
     var server: HostedServer?
     var bytes = ByteBuffer()
     var first: LogIndex = .zero
     var count = 0
     /// The term of the last entry.
     var lastTerm: Term = .zero
-    /// The log's epoch, the same for all entries: a truncation seals the batch first.
+    /// The log epoch of all entries in the batch. They share one epoch, because a truncation seals the batch before the
+    /// epoch changes.
     var epoch = LogEpoch.zero
 }

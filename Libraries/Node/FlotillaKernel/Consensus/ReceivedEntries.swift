@@ -2,17 +2,17 @@ import FlotillaConsensus
 import FlotillaWire
 import NIOCore
 
-/// The entries of an AppendEntries message, verified: every checksum is right, and no index is missing.
+/// The verified entries of an AppendEntries message: all checksums are correct, and the indexes are consecutive.
 struct ReceivedEntries: ~Copyable {
     private let buffer: ByteBuffer
     let first: LogIndex
     let count: Int
-    /// Where each term begins.
+    /// The first index of each term that occurs in the entries.
     let terms: [TermRun]
     let configurations: [(index: LogIndex, configuration: ClusterConfiguration)]
-    /// The first entry that ends the cluster.
+    /// The index of the first `endOfLife` entry, which deletes the cluster, or `nil` if there is none.
     let endIndex: LogIndex?
-    /// The leader's time in the last entry, in nanoseconds since 1970.
+    /// The leader's timestamp in the last entry, in nanoseconds since 1970.
     let lastTime: UInt64
 
     /// The term of the last entry; zero if there is none.
@@ -20,15 +20,17 @@ struct ReceivedEntries: ~Copyable {
 
     /// Verifies the encoded entries that follow an AppendEntries message.
     ///
-    /// - Throws: `WireError` that names the index and the fault. None of the entries may be used then.
+    /// - Throws: a `WireError` that names the invalid entry and the problem. In that case none of the entries may be
+    ///   used.
     init(_ buffer: ByteBuffer, following append: AppendEntries) throws(WireError) {
         var runs: [TermRun] = []
         try self.init(buffer, following: append, reusing: &runs)
     }
 
-    /// The same, with the memory of an array for the terms.
+    /// Verifies the encoded entries like `init(_:following:)`, but reuses the storage of `runs` for `terms` to avoid an
+    /// allocation.
     init(_ buffer: ByteBuffer, following append: AppendEntries, reusing runs: inout [TermRun]) throws(WireError) {
-        // For a single run, this is several times faster than `removeAll`.
+        // The array usually has one element, for which this loop is several times faster than `removeAll`.
         while !runs.isEmpty { runs.removeLast() }
         var position = 0
         var configurationBodies: [(LogIndex, Range<Int>)] = []

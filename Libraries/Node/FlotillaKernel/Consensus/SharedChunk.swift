@@ -1,22 +1,23 @@
 import DequeModule
 import NIOCore
 
-/// Makes copies of short buffers without an allocation for each: they are slices of one chunk. A chunk is freed with
-/// its last slice, so this is for copies that are dropped soon, such as those for the write-ahead log.
+/// Copies short buffers into slices of one shared chunk, to avoid an allocation per copy. A chunk is freed only with
+/// its last slice, so use this type for short-lived copies, such as those for the write-ahead log.
 ///
-/// Invariant: the bytes before `used` belong to slices and never change. Nobody else refers to the bytes after it. So
-/// `copy` may write there although the buffer is shared, even with another thread.
+/// Invariant: the bytes before `used` belong to slices and never change, and no slice refers to the bytes from `used`
+/// on. `copy` may therefore write there although the buffer is shared, even with another thread.
 struct SharedChunk {
     private static let chunkBytes = 64 << 10
     private static let keptChunks = 8
 
-    /// All its bytes count as readable, since slices can only be made of those.
+    /// The current chunk. Its writer index is at its capacity, because `ByteBuffer` can slice only readable bytes.
     private var chunk = ByteBuffer()
     private var used = 0
-    /// The last full chunks, oldest first. Their memory is used again if all their slices are gone by then.
+    /// The most recently filled chunks, oldest first. A chunk's storage is reused once all of its slices have been
+    /// released.
     private var full = Deque<ByteBuffer>()
 
-    /// A copy of the readable bytes.
+    /// Returns a copy of the readable bytes of `bytes`, as a slice of the current chunk.
     mutating func copy(_ bytes: ByteBuffer) -> ByteBuffer {
         let count = bytes.readableBytes
         if used + count > chunk.readableBytes { beginChunk(of: max(count, Self.chunkBytes)) }
@@ -32,7 +33,7 @@ struct SharedChunk {
         if used > 0 { full.append(chunk) }
         let isFree = !full.isEmpty && full[0].modifyIfUniquelyOwned { _ in } != nil
         chunk = isFree || full.count > Self.keptChunks ? full.removeFirst() : ByteBuffer()
-        // This allocates if the memory is shared.
+        // `clear` allocates new storage if slices still share the old storage.
         chunk.clear(minimumCapacity: bytes)
         chunk.moveWriterIndex(to: chunk.capacity)
         used = 0

@@ -3,20 +3,24 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// Each name of a node has one current disk. Any other disk of that name is a *candidate*: it is kept out while the current
-/// one is up, the fleet gives it no members, and it is not ready. It becomes current when the other one is marked as replaced.
+/// Handles nodes that start under a known name with a different data directory.
+///
+/// Each node name has one current data directory, and any other directory with that name is a *candidate*. A candidate
+/// cannot connect while the current directory's node is up, receives no members, and is not ready. It becomes current
+/// when the other directory is marked as replaced.
 extension Kernel {
     func isCandidate(_ disk: NodeID) -> Bool { rosterBook.summary.candidates.contains(disk) }
 
-    /// The candidate that is up under a name, which may be this node.
+    /// Returns the roster row of a running node with this name whose data directory the fleet has not accepted yet, or
+    /// `nil` if there is none. The result may be this node.
     func candidateUp(named name: NodeName) -> Roster.Node? {
         roster.nodes.first { deadNodeDetector.isUp($0.id) && isCandidate($0.id) && $0.name == name }
     }
 
-    /// The disk that a name means, and the address of its node.
+    /// Resolves a node name to the ID of its current data directory and to its address.
     ///
-    /// - Parameter orStandIn: whether a configured node that was never met gets a stand-in. The roster has that as
-    ///   replaced, so the node gets the member when it is met.
+    /// - Parameter orStandIn: whether to return a placeholder ID for a configured node that has never connected. The
+    ///   roster marks the placeholder as replaced, so the real node receives the member when it connects.
     func findNode(_ name: NodeName, orStandIn: Bool = false) throws(FlotillaError) -> (NodeID, NodeAddress) {
         if name == identity.name { return (identity.id, identity.address) }
         let peer =
@@ -29,7 +33,8 @@ extension Kernel {
         return (NodeID(standInFor: name), peer.address)
     }
 
-    /// Like `findNode`, but prefers a candidate that is up. `Eligibility` decides whether that may take a member.
+    /// Resolves a node name like `findNode`, but prefers a running node whose data directory the fleet has not accepted
+    /// yet. `Eligibility` decides whether that node may host a member.
     func findConnectedNode(_ name: NodeName) throws(FlotillaError) -> (NodeID, NodeAddress) {
         guard let candidate = candidateUp(named: name) else { return try findNode(name) }
         return (candidate.id, candidate.address)
@@ -39,12 +44,15 @@ extension Kernel {
         FlotillaError(.unreachable, "node \(identity.name) has never heard from a node named \(name)")
     }
 
-    /// Throws if this node is a candidate, which must not act for its name.
+    /// Throws if this node is a candidate: the fleet has not accepted its data directory as the current directory for
+    /// the node's name.
     func checkOwnDisk() throws(FlotillaError) {
         if isCandidate(identity.id) { throw Eligibility.Obstacle.candidate.error(on: identity.name) }
     }
 
-    /// Puts this disk ahead of all that get its name later, once no other disk of the name counts.
+    /// Gives this data directory the highest generation among all data directories with the same node name, so that a
+    /// directory that is created later cannot displace it. Does nothing while another directory with the name may still
+    /// host members.
     func raiseGenerationIfDue() {
         guard founding.tracksDiskGenerations, ownRow.mark.mayHaveServers else { return }
         let others = roster.nodes.filter { $0.name == identity.name && $0.id != identity.id }
@@ -53,7 +61,8 @@ extension Kernel {
         updateOwnRow { $0.facts.generation = min(highest + 1, Limits.position) }
     }
 
-    /// Closes the connections to candidates whose current disk is up.
+    /// Disconnects duplicate nodes, so that only one data directory per node name stays connected. The name's current
+    /// data directory is preferred.
     func dropCandidates() {
         guard founding.tracksDiskGenerations else { return }
         let up = Dictionary(grouping: peers.filter(\.isUp), by: \.name)
@@ -79,7 +88,11 @@ extension Kernel {
         )
     }
 
-    /// Another node has kept this one out. Clients would take it for the current disk, so they are refused for a while too.
+    /// Disconnects all clients, and rejects new client connections until `helloPatience` has elapsed or a peer
+    /// connects.
+    ///
+    /// Called when a peer has rejected this node because another node with the same name is running on a different data
+    /// directory. Clients cannot tell the two nodes apart, and would otherwise treat this node as the current one.
     func shutOut() {
         shutOutUntil = now + configuration.helloPatience
         for link in links.all where link.isFromClient {

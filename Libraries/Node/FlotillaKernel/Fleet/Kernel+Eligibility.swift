@@ -3,9 +3,10 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// Collects the facts from which `Eligibility` decides whether a node may take a member.
+/// Collects the facts from which `Eligibility` decides whether a node may host a new member.
 extension Kernel {
-    /// What a new member of a leader's cluster requires. Every node can run the catalogue, which is always small.
+    /// Returns the requirements that a node must meet to host a new member of the cluster of `leader`. The catalogue
+    /// requires only a format level, because it is small and every node has its state machine.
     func eligibility(for purpose: Eligibility.Purpose, in leader: HostedServer) -> Eligibility {
         let level = leader.core.configuration.formatLevel
         guard !leader.isCatalogue else { return Eligibility(for: purpose, level: level) }
@@ -18,14 +19,16 @@ extension Kernel {
         MemberSize(memoryBytes: stateBytes(of: server), diskBytes: server.liveBytes)
     }
 
-    /// What this node knows about a disk. Of a node that is down, it knows only the row in the roster.
+    /// Returns what this node knows about the node `id`, for an eligibility check. For a node that is down, only the
+    /// information in the roster is available.
     func facts(about id: NodeID, named name: NodeName, for cluster: ClusterName? = nil) -> Eligibility.Node {
         var node = Eligibility.Node(name: name)
         let row = roster[id]
         node.isCandidate = isCandidate(id)
         node.mark = row?.mark ?? .active
         node.level = row?.level ?? .original
-        // `fleetLevel` reads the whole roster. No cluster here has a higher level than this node.
+        // Evaluate `fleetLevel`, which scans the whole roster, only if the result can matter. No local cluster has a
+        // higher format level than this node.
         if row?.zone != nil, id == identity.id || FormatRules(node.level).needsUpgrade(to: ownRow.level) {
             node.comingLevel = fleetLevel
         }
@@ -40,19 +43,21 @@ extension Kernel {
         return node
     }
 
-    /// Throws unless this node may host a new server.
+    /// Throws unless this node may host the new member that `request` describes.
     ///
-    /// - Returns: the capacity that must be reserved for the server.
+    /// - Returns: the memory and disk space that must be reserved for the member.
     func admit(_ request: PeerMessage.StartServer) throws(FlotillaError) -> MemberSize {
         updateOwnCapacity()
         var own = facts(about: identity.id, named: identity.name)
         guard !request.name.isCatalogue else {
-            // A leaving node may have to coordinate a census.
+            // Accept a catalogue member even on a node that is being decommissioned, because that node may have to
+            // coordinate the creation of a new catalogue.
             own.mark = .active
             try Eligibility(for: .addition, level: request.initial.formatLevel).check(own)
             return .zero
         }
-        // The new server inherits the capacity of a damaged or removed server that it replaces.
+        // Require only the additional capacity, because the new member inherits the capacity of a corrupted or removed
+        // member that it replaces.
         let wanted = request.joining?.size ?? .zero
         let old = servers[request.cluster]
         let isRepair = old.map(awaitsReplacement) ?? hasAnything(of: request.cluster)
@@ -64,7 +69,8 @@ extension Kernel {
         return wanted
     }
 
-    /// A reservation ends when the member has applied the entry that added it, or when the member has lost its leader.
+    /// Updates the memory and disk space reserved for new members that are catching up. A reservation is released when
+    /// the member has applied the entry that added it, or has lost its leader.
     func updateReservations() {
         var reservations = capacity.reservations
         reservations.update(at: now) { uid in

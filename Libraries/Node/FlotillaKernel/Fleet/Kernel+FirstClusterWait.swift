@@ -2,21 +2,22 @@ import FlotillaConsensus
 import FlotillaFleet
 import FlotillaWire
 
-/// Requests that would create the first cluster of an empty node wait until `FoundingState` allows that.
+/// Delays the requests that would create the first cluster on an empty node, while the node waits to be contacted by an
+/// existing fleet. See `FoundingState`.
 extension Kernel {
     var founding: FoundingState { rosterBook.founding }
 
     /// Whether the fleet has an ID, for the simulator and tests. The kernel uses the rules of `founding`.
     package var isFounded: Bool { founding.isFounded }
 
-    /// Why this node creates no cluster yet; `nil` if it does.
+    /// The reason why this node may not create a cluster yet, or `nil` if it may.
     var obstacleToFounding: String? {
         founding.reasonToWait(with: roster, at: now).map {
             "node \(identity.name) can't create a cluster yet, because \($0)"
         }
     }
 
-    /// Serves a request now, or as soon as this node has joined a fleet or may found one.
+    /// Calls `serve` immediately, or as soon as this node has joined a fleet or may create a new fleet.
     func whenFleetIsKnown(_ ticket: RequestTicket, _ serve: @escaping (Kernel) -> Void) {
         guard obstacleToFounding != nil else { return serve(self) }
         wait(ticket, for: serve, in: &foundingWaiters)

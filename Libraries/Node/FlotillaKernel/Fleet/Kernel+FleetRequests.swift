@@ -1,6 +1,7 @@
 import FlotillaWire
 
-/// Requests of clients about the names and nodes of the whole fleet.
+/// Dispatches the client requests that concern the whole fleet, such as finding a cluster by name or changing the state
+/// of a node.
 extension Kernel {
     func receive(_ request: FleetRequest, correlation: UInt64, on link: Link) {
         let ticket = ticket(correlation, on: link)

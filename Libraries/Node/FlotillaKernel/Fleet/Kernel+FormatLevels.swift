@@ -3,14 +3,15 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// Raises the format levels of this node and its clusters. `FormatRules` says what each level permits.
+/// Upgrades the format levels of this node and its clusters. `FormatRules` defines what each level permits.
 ///
 /// 1. Each node offers a level in its row of the roster.
-/// 2. Once all nodes offer it, or an operator has approved it, a node marks its data directory. Earlier releases refuse the
-///    directory from then on. Then the node's row shows the level.
-/// 3. Once the rows of all its members show it, a leader raises the level of its cluster by a configuration.
+/// 2. Once all nodes offer the level, or an operator has approved it, each node writes the level to its data directory,
+///    which earlier releases then refuse to open. The node then publishes the level in its roster row.
+/// 3. Once the nodes of all its members have published the level, a leader upgrades its cluster with a configuration
+///    entry.
 extension Kernel {
-    /// The level that all nodes should have.
+    /// The format level to which all nodes of the fleet should upgrade.
     var fleetLevel: FormatLevel { FormatRules.fleetLevel(of: roster, hasUnmetPeers: !unmetPeers.isEmpty) }
 
     // MARK: This node
@@ -24,7 +25,8 @@ extension Kernel {
         start(.markDirectory(level), of: .none, .directoryMark(level))
     }
 
-    /// Called when a job has marked the data directory, or could not.
+    /// Handles the result of the job that writes a new format level to the data directory. On success, publishes the
+    /// level in the roster.
     func directoryMarked(_ level: FormatLevel, _ result: Result<StorageOutcome.Value, StorageError>) {
         rosterBook.isMarking = false
         if case .success = result {
@@ -34,7 +36,8 @@ extension Kernel {
         rosterJobEnded(result)
     }
 
-    /// An operator has finished an upgrade.
+    /// Handles an operator's approval of a format level. Responds once the approval is saved and this node has adopted
+    /// the level.
     func approve(_ level: FormatLevel, _ ticket: RequestTicket) {
         guard FormatRules(level).isSupported else {
             let reason = "node \(identity.name) knows format levels up to \(FormatLevel.highest), and not \(level)"
@@ -46,7 +49,8 @@ extension Kernel {
 
     // MARK: Clusters
 
-    /// Raises the level of a leader's cluster as far as the nodes of its members allow. Called once a second.
+    /// Upgrades the cluster of the leader `server` to the highest format level that all of its members' nodes have
+    /// adopted. Called once a second.
     func raiseFormatLevel(of server: HostedServer) {
         let format = FormatRules(server.core.configuration.formatLevel)
         guard server.core.membershipRefusal == nil, format.isUpgradable else { return }
@@ -55,7 +59,7 @@ extension Kernel {
         let history =
             FormatRules(level).storesHistories && History(of: server.core).needsIdentity
             ? HistoryID(using: &random) : nil
-        // The change is refused while a move is open. The next call tries again.
+        // Ignore a failure, because the next call retries. The change is rejected while a member is being moved.
         _ = try? change(.raiseLevel(level), by: server) { $0.history = $0.history ?? history }
     }
 }

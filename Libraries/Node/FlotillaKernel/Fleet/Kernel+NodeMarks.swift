@@ -2,11 +2,14 @@ import FlotillaConsensus
 import FlotillaFleet
 import FlotillaWire
 
-/// What the marks of the roster mean for this node: it is leaving, empty or forgotten.
+/// Handles the administrative states (marks) that the roster records for nodes, such as `leaving`, `empty` and
+/// `forgotten`.
 extension Kernel {
-    /// An operator sets the mark of a node.
+    /// Handles an operator's request to set the administrative state (mark) of a node. Responds once the roster is
+    /// saved.
     ///
-    /// - Parameter count: that of a mark which was set at another node; 0 to replace the one that is known here.
+    /// - Parameter count: the change count of a mark that was already set through another node, or 0 to supersede the
+    ///   mark that this node knows.
     func markNode(_ id: NodeID, _ mark: NodeMark, count: UInt64, _ ticket: RequestTicket) {
         guard var row = roster[id] else {
             return respond(
@@ -42,12 +45,14 @@ extension Kernel {
         {
             return FlotillaError(.busy, "node \(row.name) is still transferring its copy of the catalogue of names")
         }
-        // A power failure would bring back a server whose deletion is not on disk.
+        // The node is not empty until all write-ahead log records are durable, because a power failure would otherwise
+        // bring back a deleted member.
         guard disk.settled < disk.submitted || !output.records.isEmpty else { return nil }
         return FlotillaError(.busy, "node \(row.name) is still recording that its members are deleted")
     }
 
-    /// Deletes the servers that were removed from their clusters, if this node is leaving. Called once a second.
+    /// Deletes the local members that were removed from their clusters, if this node is being decommissioned. Called
+    /// once a second.
     func deleteRemovedServersIfLeaving() {
         guard ownRow.mark == .leaving else { return }
         for server in hostedServers where server.core.isRemoved && !hasUncancellableJob(server) { delete(server) }
@@ -55,7 +60,7 @@ extension Kernel {
 
     // MARK: A forgotten node
 
-    /// The answer of a forgotten node to every hello.
+    /// The error with which this node rejects every connection after it was removed from the fleet with `node forget`.
     var refusalWhenForgotten: FlotillaError {
         FlotillaError(
             .refused,
@@ -65,8 +70,9 @@ extension Kernel {
             """)
     }
 
-    /// Called when this node learns that it is forgotten. Its members may have been left behind, and could elect leaders
-    /// with those on other forgotten nodes. Nothing is deleted.
+    /// Disconnects all peers and clients, without deleting any data. Called when this node learns that it was removed
+    /// with `node forget`. Its members may have been excluded by a shrink, and could otherwise elect leaders together
+    /// with members on other removed nodes.
     func stopServing() {
         isForgotten = true
         output.events.append(.forgottenByFleet)
@@ -74,7 +80,8 @@ extension Kernel {
         for link in links.all where link.isFromClient { refuseConnection(link, refusalWhenForgotten, sendsError: true) }
     }
 
-    /// Stops the servers of a forgotten node. One that is busy with its files is stopped by a later call.
+    /// Stops all members if this node was removed with `node forget`. A member that is busy with a storage job is
+    /// stopped by a later call.
     func stopServersIfForgotten() {
         guard isForgotten else { return }
         for name in servers.runningNames { _ = stopServer(of: name) }

@@ -3,21 +3,23 @@ import FlotillaMachine
 import FlotillaStorage
 import FlotillaWire
 
-/// The roster: the table of the fleet's nodes. Each node keeps a copy in the file `fleet`, and passes every change on to all
-/// nodes that it is connected with. Commands and queries never read it.
+/// Maintains the roster, which is the table of the fleet's nodes. Each node stores a copy in the file `fleet`, and
+/// forwards every change to all connected nodes. Commands and queries never read the roster.
 extension Kernel {
-    /// This node's copy.
+    /// This node's copy of the roster, which is the table of the fleet's nodes.
     package var roster: Roster { rosterBook.roster }
 
-    /// This node's row. It is missing only if the roster was full before this node's first start.
+    /// This node's row in the roster. Falls back to a default row, which happens only if the roster was full before
+    /// this node first started.
     var ownRow: Roster.Node { roster[identity.id] ?? Roster.Node(identity) }
 
-    /// The mark of a node; `active` for one that the roster does not have.
+    /// Returns the administrative state of a node, or `active` if the node is not in the roster.
     func mark(of node: NodeID?) -> NodeMark { node.flatMap { roster[$0]?.mark } ?? .active }
 
-    // MARK: At the start
+    // MARK: Recovery
 
-    /// Completes the saved roster with what the write-ahead log knows. So a node that is upgraded has a roster at once.
+    /// Adds this node and the peers recorded in the write-ahead log to the saved roster. A node that was upgraded from
+    /// a release without a roster therefore has a roster immediately.
     func recoverRoster(of recovered: RecoveredNode) {
         var own = Roster.Node(identity)
         own.zone = configuration.zone
@@ -41,7 +43,8 @@ extension Kernel {
 
     // MARK: Changes
 
-    /// Merges a row into the roster, and acts on what has changed.
+    /// Merges a node's row into the roster, adds a peer for a new node, and reacts to a change of the node's
+    /// administrative state.
     func updateRoster(with row: Roster.Node) {
         let before = mark(of: row.id)
         guard let changed = rosterBook.merge(row) else { return }
@@ -56,7 +59,8 @@ extension Kernel {
         }
     }
 
-    /// Replaces the mark of a node.
+    /// Sets the administrative state of `node` in the roster, and increments its change count so that the new state
+    /// wins when rosters are merged.
     func setMark(_ mark: NodeMark, of node: Roster.Node) {
         guard node.mark != mark else { return }
         var row = node
@@ -64,14 +68,14 @@ extension Kernel {
         updateRoster(with: row)
     }
 
-    /// Changes what this node says about itself.
+    /// Applies `change` to this node's own row in the roster.
     func updateOwnRow(_ change: (inout Roster.Node) -> Void) {
         var row = ownRow
         change(&row)
         updateRoster(with: row)
     }
 
-    /// Adds the node of a member, unless the roster has it.
+    /// Adds the node that hosts `member` to the roster, unless the roster already contains that node.
     func noteNode(of member: Member) {
         guard roster[member.nodeID] == nil else { return }
         var row = Roster.Node(id: member.nodeID, name: member.id.node, address: member.address)
@@ -80,7 +84,8 @@ extension Kernel {
         updateRoster(with: row)
     }
 
-    /// All nodes of a roster connect.
+    /// Adds a peer for a roster row, so that this node connects to every node in the roster. Skips forgotten nodes and
+    /// rows with this node's name.
     private func addPeer(for row: Roster.Node) {
         guard row.mark != .forgotten, row.name != identity.name else { return }
         _ = findOrAddPeer(row.id, named: row.name, at: row.address)
@@ -88,9 +93,10 @@ extension Kernel {
 
     // MARK: Other nodes
 
-    /// Takes rows from another node.
+    /// Merges a roster update from `peer`, or disconnects the peer if it belongs to another fleet.
     func receive(_ update: PeerMessage.RosterUpdate, from peer: Peer) {
-        // Two empty nodes may have connected, and then adopted different fleets.
+        // Two empty nodes may have connected to each other and later joined different fleets, so check the fleet ID
+        // again.
         if let fleet = peer.id.flatMap({ update.roster[$0]?.facts.fleet }), founding.isForeign(fleet) {
             if let link = peer.link { drop(link, of: peer, reason: "it has joined another fleet") }
             return
@@ -99,7 +105,8 @@ extension Kernel {
         merge(update.roster)
     }
 
-    /// Merges another node's rows. Of this node's own row only the mark counts, and what a crash has kept it from saving.
+    /// Merges another node's roster into this node's roster. From this node's own row, only the mark and the `facts`
+    /// are merged. The facts restore changes that a crash prevented this node from saving.
     func merge(_ other: Roster) {
         if let fleet = other[identity.id]?.facts.fleet ?? other.fleets.min() {
             if founding.mayAdoptFleet, ownRow.facts.promised == .zero { readiness.block("it has just joined a fleet") }
@@ -109,26 +116,29 @@ extension Kernel {
             updateOwnRow { $0.facts.merge(told.facts) }
             updateOwnRow { ($0.mark, $0.markCount) = (told.mark, told.markCount) }
         }
-        // The marks of a node that has just said this may be those of another history.
+        // If the other roster marks this node as forgotten, ignore its remaining rows. They may come from a part of the
+        // fleet that has diverged from this node's part.
         guard !isForgotten else { return }
         for row in other.nodes where row.id != identity.id { updateRoster(with: row) }
         rosterBook.approve(other.approvedLevel)
     }
 
-    /// Takes the identity of a fleet, unless this node has one. It is saved together with that fleet's rows.
+    /// Adopts `fleet` as this node's fleet ID, unless the node already has a fleet ID. The ID is saved in the same
+    /// write as that fleet's roster rows.
     func adopt(_ fleet: FleetID) {
         guard founding.mayAdoptFleet else { return }
         updateOwnRow { $0.facts.fleet = fleet }
         output.healing.append(.fleetAdopted(fleet))
     }
 
-    /// Sends rows to a node that keeps a roster.
+    /// Sends roster rows to `peer`, unless the peer runs a release that keeps no roster.
     func send(_ rows: Roster, to peer: Peer) {
         guard peer.features.keepsRoster else { return }
         send(.roster(PeerMessage.RosterUpdate(roster: rows, willingness: willingness)), to: peer)
     }
 
-    /// Ends a turn in which the roster has changed: tells the other nodes, and saves it.
+    /// Sends the roster's changes to the other nodes, updates the state that depends on the roster, and saves the
+    /// roster. Called at the end of an event loop turn in which the roster has changed.
     func publishRoster() {
         raiseGenerationIfDue()
         guard let news = rosterBook.drainNews() else { return }
@@ -143,20 +153,22 @@ extension Kernel {
 
     // MARK: Saving
 
-    /// Starts the jobs that save the roster and mark the data directory, where that is due.
+    /// Starts background jobs to save the roster and to write a new format level to the data directory, if either is
+    /// needed.
     private func saveRoster() {
         markDirectoryIfDue()
         if let roster = rosterBook.beginSave() { start(.noteRoster(roster), of: .none, .roster) }
     }
 
-    /// Called when a job has saved the roster, or could not.
+    /// Handles the success or failure of the background job that saves the roster.
     func rosterSaved(_ result: Result<StorageOutcome.Value, StorageError>) {
         rosterBook.saveEnded((try? result.get()) != nil)
         rosterJobEnded(result)
         answerCensus()
     }
 
-    /// Answers the requests that a job has satisfied or failed, and starts the next job.
+    /// Responds to the requests that were waiting for a job that saves the roster or the format level, and starts the
+    /// next such job. Any failure other than a full disk stops the node.
     func rosterJobEnded(_ result: Result<StorageOutcome.Value, StorageError>) {
         if case .failure(let error) = result {
             guard error.cause?.isOutOfSpace == true else { return endNode(because: error) }
@@ -172,7 +184,8 @@ extension Kernel {
         saveRoster()
     }
 
-    /// Answers a request once the roster is on disk as it is now.
+    /// Responds to a request once the current version of the roster is durable and this node has reached format level
+    /// `level`.
     func respondOnceRosterIsSaved(to ticket: RequestTicket, wantsRoster: Bool, level: FormatLevel = .original) {
         let awaited = RosterBook.Awaited(wantsRoster: wantsRoster, level: level, version: rosterBook.version)
         wait(ticket, for: awaited, in: &rosterBook.waiters)
@@ -185,7 +198,7 @@ extension Kernel {
         }
     }
 
-    /// Called once a second. Repeats a write that has found the disk full.
+    /// Retries saving the roster after a write has failed because the disk was full. Called once a second.
     func checkRoster() {
         rosterBook.isOutOfSpace = false
         saveRoster()
@@ -193,7 +206,7 @@ extension Kernel {
 }
 
 extension Roster.Node {
-    /// The row of a node as its hello shows it.
+    /// Creates a roster row from the identity that a node sent in its hello.
     init(_ node: Hello.Node) {
         self.init(id: node.id, name: node.name, address: node.address, incarnation: node.incarnation)
     }

@@ -3,11 +3,14 @@ import FlotillaFleet
 import FlotillaWire
 import NIOCore
 
-/// The second half of the handshake between nodes. After hello each sends its roster, and takes no other frame before it has
-/// compared the other's. That keeps the nodes of another fleet out, and tells a forgotten node that it is.
+/// Implements the second half of the handshake between nodes. After the hello, each node sends its roster (its table of
+/// the fleet's nodes), and accepts no other frame until it has checked the other node's roster. This check rejects
+/// nodes of other fleets, and informs a node that it was removed with `node forget`.
 extension Kernel {
-    /// Sends this node's roster to one whose hello has come. A forgotten node learns from it that it is, and gets nothing
-    /// else. Its own roster is never read: it may have forgotten this node in turn.
+    /// Sends this node's roster to a node whose hello has arrived.
+    ///
+    /// A node that was removed with `node forget` learns of its removal from the roster, and is then disconnected. Its
+    /// own roster is never read, because it may in turn mark this node as forgotten.
     func introduce(on link: Link, to node: Hello.Node, _ start: Hello.Start, dialled: Peer?) {
         let reason: PeerMessage.Introduction.Reason =
             switch dialled {
@@ -25,7 +28,8 @@ extension Kernel {
         if let refusal = refusal(ofForgotten: node) { refuseConnection(link, refusal, sendsError: false) }
     }
 
-    /// Receives the frame after hello, and uses the connection if both nodes may be of one fleet.
+    /// Handles the roster that follows a node's hello, and completes the handshake if both nodes may belong to the same
+    /// fleet.
     func receiveIntroduction(
         _ header: FrameHeader, _ body: ByteBuffer, _ greeting: Link.Greeting, on link: Link, dialled: Peer?
     ) throws(WireError) {
@@ -41,7 +45,8 @@ extension Kernel {
         if case .refusedClaim = decision { rosterBook.founding.noteRefusedClaim(by: node, at: now) }
         switch decision {
         case .connect: break
-        // A forgotten node must learn so from the roster.
+        // If the other roster marks this node as forgotten, continue, so that merging the roster informs this node of
+        // its removal.
         case .shutOut where update.roster[identity.id]?.mark == .forgotten: break
         case .shutOut(let candidate):
             if candidate.id == identity.id, !peers.contains(where: \.isUp) { shutOut() }
@@ -53,14 +58,16 @@ extension Kernel {
                 + "fleets, and \(obstacle). Correct the address, or join the fleets with: flotilla node meet"
             return refuseConnection(link, FlotillaError(.refused, reason), sendsError: false)
         }
-        // Much may have happened since the hello.
+        // Repeat the checks of the hello, because the access rules, the roster or the peer's state may have changed
+        // since the hello arrived.
         let hello = Hello.Role.peer(node, .log, greeting.start)
         if let refusal = refusalOfSpeaker(of: link, saying: hello) ?? refusal(ofForgotten: node)
             ?? refusal(of: node, greeting.start)
         {
             return refuseConnection(link, refusal, sendsError: true)
         }
-        // The other node may be adopting another fleet at this moment. It introduces itself again once it has this one.
+        // Wait until the other node has adopted this fleet's ID and sent its roster again, because it may be joining a
+        // different fleet at the same time.
         if greeting.founding.offersFleet(to: update.roster), link.features.adoptsFleetID { return }
         if founding.joinsFleet(of: update.roster), dialled == nil, !ownRow.isUsed {
             output.healing.append(.fleetClaimed(by: node))
@@ -75,7 +82,7 @@ extension Kernel {
         finishHandshake(with: node, greeting.start, willingness: update.willingness, on: link, dialled: dialled)
     }
 
-    /// Why a node may not connect, if the fleet has forgotten it.
+    /// Returns the error with which to reject a node that was removed with `node forget`, or `nil` for any other node.
     func refusal(ofForgotten node: Hello.Node) -> FlotillaError? {
         guard mark(of: node.id) == .forgotten else { return nil }
         return FlotillaError(
@@ -86,23 +93,25 @@ extension Kernel {
             """)
     }
 
-    /// Whether the node has just started, and is still trying to reach others. One of them may know that it is forgotten,
-    /// or that its members were left behind. So its servers don't campaign yet.
+    /// Whether the node started less than a second ago and has not yet tried to reach all peers. Its members do not
+    /// campaign during this time, because a peer may know that this node was forgotten, or that a shrink has excluded
+    /// its members.
     var isStarting: Bool {
         now < startedAt + .seconds(1) && peers.contains { !$0.wasTried && needsDial($0) }
     }
 
-    /// Whether clients are told of a peer. Settings may name a node of another fleet, or one that was forgotten.
+    /// Returns whether `peer` should be listed to clients as a node of the fleet. The `peers` setting may also name a
+    /// node of another fleet, or a node that was forgotten.
     func isInFleet(_ peer: Peer) -> Bool {
         peer.id != nil || !peer.isStranger && !wasMet(peer.name)
     }
 
-    /// Whether the node knows no other node, and has never had a server.
+    /// Whether this node knows no other node, and has never hosted a member.
     var isBlank: Bool { peers.isEmpty && !ownRow.isUsed }
 
-    /// The nodes of the settings that no node of the fleet has ever met.
+    /// The nodes in the `peers` setting that have never connected to any node of the fleet.
     var unmetPeers: [NodeName] { configuredPeers.filter { !wasMet($0) } }
 
-    /// Whether some node of the fleet has met a node of this name.
+    /// Returns whether a node with this name has ever connected to some node of the fleet, according to the roster.
     func wasMet(_ name: NodeName) -> Bool { roster.nodes.contains { $0.name == name && !$0.id.isStandIn } }
 }

@@ -1,32 +1,34 @@
 import FlotillaFleet
 import FlotillaWire
 
-/// This node's copy of the roster, and how much of it is on disk and with the other nodes.
+/// Holds this node's copy of the roster (the table of the fleet's nodes), and tracks which changes have been saved to
+/// disk and sent to other nodes.
 struct RosterBook {
-    /// What a request waits for: the roster is on disk as it was then.
+    /// The condition that a request waits for: a given version of the roster is durable, and the node has reached a
+    /// given format level.
     struct Awaited {
-        /// Whether the answer is the roster; otherwise it is `done`.
+        /// Whether the response contains the roster. Otherwise the response is `done`.
         var wantsRoster: Bool
-        /// The format level that the node must have by then.
+        /// The format level that the node must have reached before it responds.
         var level = FormatLevel.original
         var version: UInt64
     }
 
     private(set) var roster: Roster
     private(set) var summary: RosterSummary
-    /// Invariant: has the fleet IDs of `standing`.
+    /// Invariant: contains the same fleet IDs as `summary`.
     var founding: FoundingState
-    /// Counts the changes.
+    /// The roster's version, which is incremented on each change.
     private(set) var version: UInt64 = 1
     private var savedVersion: UInt64 = 0
-    /// The version that is being written.
+    /// The roster version that a background job is writing, or `nil` if no write is in progress.
     private var savingVersion: UInt64?
-    /// The rows that have changed since the other nodes were told; `nil` if there is nothing to tell.
+    /// The changed rows that have not been sent to the other nodes yet, or `nil` if no update is pending.
     private var news: Roster?
     var waiters = WaitList<Awaited>()
-    /// Whether a job is marking the data directory with a format level.
+    /// Whether a background job is writing a new format level to the data directory.
     var isMarking = false
-    /// Whether the last write has found the disk full. Housekeeping tries again.
+    /// Whether the last write failed because the disk was full. A periodic check clears the flag and retries the write.
     var isOutOfSpace = false
 
     init(_ roster: Roster, founding: FoundingState) {
@@ -37,12 +39,12 @@ struct RosterBook {
         news = Roster()
     }
 
-    /// Whether the end of the turn has something to do.
+    /// Whether a roster update must be sent to the other nodes at the end of the event loop turn.
     var hasNews: Bool { news != nil }
 
-    /// Adds a row, or merges it with the one that is there.
+    /// Adds a node's row to the roster, or merges it with the existing row for that node.
     ///
-    /// - Returns: the row if that has changed it.
+    /// - Returns: the resulting row, or `nil` if the roster did not change.
     mutating func merge(_ node: Roster.Node) -> Roster.Node? {
         guard let changed = roster.merge(node) else { return nil }
         summary = RosterSummary(roster)
@@ -53,7 +55,7 @@ struct RosterBook {
         return changed
     }
 
-    /// Raises the level that an operator has approved.
+    /// Records that an operator has approved a format level, unless an equal or higher level is already approved.
     mutating func approve(_ level: FormatLevel) {
         guard FormatRules(roster.approvedLevel).needsUpgrade(to: level) else { return }
         roster.approvedLevel = level
@@ -61,10 +63,10 @@ struct RosterBook {
         announce()
     }
 
-    /// Has the other nodes get an update, even if no row has changed.
+    /// Schedules a roster update for the other nodes, even if no row has changed.
     mutating func announce() { news = news ?? Roster() }
 
-    /// Takes what the other nodes must be told.
+    /// Returns and clears the pending roster update for the other nodes, or returns `nil` if no update is pending.
     mutating func drainNews() -> Roster? {
         defer { news = nil }
         news?.approvedLevel = roster.approvedLevel
@@ -76,20 +78,22 @@ struct RosterBook {
     /// Whether all changes are on disk.
     var isSaved: Bool { savedVersion == version }
 
-    /// Takes what is to be written next; `nil` if all is on disk, or a write is under way.
+    /// Returns the roster to write to disk, and records that a write is in progress. Returns `nil` if the roster is
+    /// already saved, another write is in progress, or the disk is full.
     mutating func beginSave() -> Roster? {
         guard savingVersion == nil, savedVersion < version, !isOutOfSpace else { return nil }
         savingVersion = version
         return roster
     }
 
-    /// Called when a write has succeeded or failed.
+    /// Records that the write started by `beginSave()` has finished. `isDone` is `true` if the write succeeded.
     mutating func saveEnded(_ isDone: Bool) {
         if isDone, let savingVersion { savedVersion = savingVersion }
         savingVersion = nil
     }
 
-    /// Takes the requests that can be answered by a node with this level.
+    /// Removes and returns the waiting requests whose roster version is saved and whose required format level is at
+    /// most `level`.
     mutating func removeSatisfied(level: FormatLevel) -> [WaitList<Awaited>.Waiter] {
         waiters.remove { [savedVersion] in
             $0.awaited.version <= savedVersion && !FormatRules(level).needsUpgrade(to: $0.awaited.level)

@@ -1,8 +1,8 @@
 import FlotillaFleet
 import FlotillaWire
 
-/// Something that the fleet has done by itself, for the log of the process. These are no cases of `KernelEvent`, since a new
-/// case would break the switches of programs.
+/// An automatic action of the fleet, to be written to the node's log output. These events are separate from the public
+/// `KernelEvent`, because new cases there would break exhaustive switches in applications.
 package enum HealingEvent: Equatable, Sendable, CustomStringConvertible {
     case stepTaken(ClusterName, MemberReplacementPlanner.Step, reason: String)
     case leaderBalanced(ClusterName, to: NodeName)

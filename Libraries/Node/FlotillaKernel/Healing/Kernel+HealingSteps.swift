@@ -9,7 +9,8 @@ import FlotillaWire
 ///
 /// `Kernel+QuarantineAndRebuild` replaces members whose node is up but whose files are unusable.
 extension Kernel {
-    /// Takes the next step of a leader's cluster. Called once a second.
+    /// Performs the next healing step for the cluster, such as adding, moving or removing a member, if `server` is the
+    /// leader. Called once a second.
     func reconcile(_ server: HostedServer) {
         guard server.core.role == .leader else { return }
         let basis = LeaderHealingState.Basis(
@@ -23,7 +24,8 @@ extension Kernel {
         let decision = decide(for: cluster)
         server.healingState?.note(decision)
         if let intent = cluster.configuration.intent, intent != server.core.configuration.intent {
-            // The leader has just shown that it may make a change.
+            // The change is not expected to fail, because the guard above has checked that the leader may change the
+            // configuration.
             _ = try? change(nil, by: server) { $0.intent = intent }
         } else if case .take(let step, let reason) = decision {
             perform(step, for: cluster, by: server, because: reason)
@@ -32,12 +34,13 @@ extension Kernel {
         }
     }
 
-    /// A member that is absent from a running node may return without any change of the fleet or the configuration.
+    /// Returns whether healing can stop checking the cluster until the fleet or the configuration changes. That is not
+    /// the case while a member is down on a running node, because the member may return without any such change.
     private func isAtRest(_ cluster: MemberReplacementPlanner.Cluster) -> Bool {
         !cluster.configuration.members.contains { cluster.absent.contains($0.uid) && deadNodeDetector.isUp($0.nodeID) }
     }
 
-    /// A leader's cluster as the planner needs it.
+    /// Returns the description of the leader's cluster that `MemberReplacementPlanner` takes as input.
     func planned(_ server: HostedServer) -> MemberReplacementPlanner.Cluster {
         let members = server.core.configuration
         var cluster = MemberReplacementPlanner.Cluster(
@@ -57,7 +60,8 @@ extension Kernel {
         return cluster
     }
 
-    /// The planner's decision, as far as the settings allow it. A stalled move is always cancelled.
+    /// Returns the planner's next healing step, or `wait` if automatic healing is disabled. That setting does not apply
+    /// to the catalogue or to a move in progress, so a stalled move is always cancelled.
     func decide(for cluster: MemberReplacementPlanner.Cluster) -> MemberReplacementPlanner.Decision {
         let decision = healingThrottle.planner.decide(for: cluster)
         guard case .take = decision, !configuration.healsAutomatically, !cluster.name.isCatalogue,
@@ -72,7 +76,8 @@ extension Kernel {
         server.core.role == .leader && healingThrottle.planner.votersIfShort(server.core.configuration) != nil
     }
 
-    /// How many voters a leader's cluster has and what it waits for, if it has too few; otherwise `nil`.
+    /// Returns a message with the number of voters and the next healing step or its obstacle, if `server` leads an
+    /// under-replicated cluster. Otherwise returns `nil`.
     package func shortage(of server: HostedServer) -> String? {
         guard server.core.role == .leader, let voters = healingThrottle.planner.votersIfShort(server.core.configuration)
         else {
@@ -91,7 +96,8 @@ extension Kernel {
             "\(voters) of \(server.core.configuration.wantedVoters) voters; \(refusalForFullMembers(of: server)?.message ?? reason)"
     }
 
-    /// Why a leader has lately cancelled a copy, why no node accepts its next step, or why a node refuses its member.
+    /// Returns the reason why healing of the leader's cluster is blocked, or `nil` if it is not. For example, a copy to
+    /// a new member was recently cancelled, no node accepts the next step, or a node refuses to host its member.
     func obstacleToHealing(of server: HostedServer) -> String? {
         guard server.core.role == .leader else { return nil }
         // Each step needs a majority that can store a configuration entry.
@@ -114,7 +120,7 @@ extension Kernel {
             switch step {
             case .add(let node): beginCopy(to: node, replacing: nil, for: cluster, by: server)
             case .move(let member, let node): beginCopy(to: node, replacing: member, for: cluster, by: server)
-            // If the leader may not change the members now, the next visit tries again.
+            // If the leader may not change the membership now, the next call of `reconcile` retries the removal.
             case .remove(let member):
                 mayRemove(member, from: server) && (try? change(.remove(member.uid), by: server)) != nil
             }
@@ -124,12 +130,15 @@ extension Kernel {
         server.healingState?.cancelCopy(to: member, isNodeUp: deadNodeDetector.isUp(member.nodeID), at: now)
     }
 
+    /// Adds a new member on `node`, optionally as the replacement for `old`, so that the leader starts to copy its data
+    /// to that member.
+    ///
     /// - Returns: whether the new member was added.
     private func beginCopy(
         to node: NodeName, replacing old: Member?, for cluster: MemberReplacementPlanner.Cluster,
         by server: HostedServer
     ) -> Bool {
-        // The planner's view is up to a second old, so the node may be down by now.
+        // Check the node again, because the planner's view is up to a second old and the node may be down by now.
         guard let disk = try? findNode(node).0, let verdict = cluster.verdicts[disk],
             server.isCatalogue || healingThrottle.beginCopy(of: server.clusterID)
         else { return false }
@@ -150,7 +159,8 @@ extension Kernel {
         }
     }
 
-    /// A client sets the size of a cluster, and says whether the fleet manages it.
+    /// Handles a client's request to set a cluster's intended number of voters, and whether the cluster is managed or
+    /// pinned.
     func setIntent(_ intent: Intent, of server: HostedServer, _ ticket: RequestTicket) {
         do throws(FlotillaError) {
             try checkPermission(server)
@@ -170,7 +180,7 @@ extension Kernel {
 
     // MARK: Leaders
 
-    /// Begins what a leader remembers during its term.
+    /// Creates the healing state that a leader keeps for the duration of `term`, unless that state already exists.
     func beginHealingState(of server: HostedServer, in term: Term) {
         guard server.healingState?.term != term else { return }
         server.healingState = LeaderHealingState(term: term, patience: configuration.stableAfter, now: now)

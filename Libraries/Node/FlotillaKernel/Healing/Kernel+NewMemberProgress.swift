@@ -4,9 +4,11 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Watches the copies of leaders' data to new members. `LeaderHealingState` decides when a copy has stalled.
+/// Monitors the progress of new members that are copying data from their leader. `LeaderHealingState` decides when a
+/// copy has stalled.
 extension Kernel {
-    /// Frees the turns of copies that have ended. Their clusters and the catalogue go on at once.
+    /// Releases the `HealingThrottle` slots of finished copies to new members, and immediately runs the next healing
+    /// step for those clusters and for the catalogue.
     func checkCopies() {
         if let catalogueServer { reconcile(catalogueServer) }
         for cluster in healingThrottle.copying where servers[cluster].map(isCopying) != true {
@@ -66,7 +68,8 @@ extension Kernel {
         return .reached(follower.match.rawValue + (move?.applied?.rawValue ?? 0))
     }
 
-    /// A node has no capacity for a member, or does not accept members.
+    /// Records on the leader that a new member's node has rejected the member, because the node lacks capacity or does
+    /// not accept members.
     func copyWasRefused(to member: ServerUID, of server: HostedServer, reason: String, hasBegun: Bool) {
         guard server.core.role == .leader, server.core.configuration.isNewcomer(member) else { return }
         server.healingState?.noteRefusal(of: member, reason: reason, hasBegun: hasBegun, at: now)
@@ -74,6 +77,7 @@ extension Kernel {
 }
 
 extension ClusterConfiguration {
-    /// Whether a member is still to get its vote, or to take the place of another.
+    /// Returns whether `uid` is a new member that is waiting to be promoted to voter, or to replace another member in a
+    /// move.
     func isNewcomer(_ uid: ServerUID) -> Bool { move?.new == uid || member(uid)?.isPromotable == true }
 }

@@ -3,9 +3,9 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// What nodes report to each other, and the view of the fleet that leaders plan with.
+/// Exchanges health reports between nodes, and maintains the view of the fleet that leaders use to plan healing.
 extension Kernel {
-    /// Tells the other nodes if this node's report has changed.
+    /// Recomputes this node's health report, and sends the report to the other nodes if it has changed.
     func updateReport() {
         var report = NodeReport()
         report.silent = deadNodeDetector.longSilent(among: rosterBook.summary.unforgotten, at: now)
@@ -24,7 +24,7 @@ extension Kernel {
         if let report = deadNodeDetector[identity.id] { send(.report(report), to: peer) }
     }
 
-    /// Gives the planner the nodes as they are now.
+    /// Rebuilds the `MemberReplacementPlanner` from the current roster and the health of the nodes.
     func updatePlanner() {
         let eligibility = Eligibility(for: .request, level: FormatRules.levelForManagedClusters)
         var nodes: [NodeID: MemberReplacementPlanner.Node] = [:]

@@ -4,15 +4,17 @@ import FlotillaLog
 import FlotillaStorage
 import FlotillaWire
 
-/// Lost servers: some of their data is gone or corrupt, so nobody can know what they have promised. They are
-/// quarantined, which means that they take part in nothing, and their clusters' leaders replace them by new members
-/// with other identities.
+/// Handles members in the `lost` state. Some of their data is missing or corrupted, so their earlier votes and
+/// acknowledgements are unknown. Such a member is quarantined, which means that it takes no part in Raft, and its
+/// leader replaces it with a member that has a new ID.
 extension Kernel {
     // MARK: On this node
 
-    /// Quarantines a server that recovery has found damaged.
+    /// Quarantines a member whose data recovery has found to be corrupted, so that the member takes no part in its
+    /// cluster.
     ///
-    /// - Parameter reason: what is damaged; `nil` if the write-ahead log says that the server was lost before.
+    /// - Parameter reason: a description of the corruption, or `nil` if the write-ahead log already records the member
+    ///   as lost.
     func quarantine(_ server: LostServer, because reason: String?) {
         lost[server.uid] = server
         guard let reason else { return }
@@ -20,7 +22,7 @@ extension Kernel {
         output.events.append(.serverLost(server.uid, server.creation?.id, reason: reason))
     }
 
-    /// Tells another node which servers are lost here, so that the leaders of their clusters replace them.
+    /// Sends `peer` the list of this node's members in the `lost` state, so that their leaders replace them.
     func sendLostServers(to peer: Peer) {
         var rest = lost.keys.sorted()[...]
         while !rest.isEmpty {
@@ -29,17 +31,19 @@ extension Kernel {
         }
     }
 
-    /// Tells another node that a server is deleted or lost here, so that a leader replaces it.
+    /// Tells `peer` that the member `uid` is deleted or in the `lost` state on this node, so that the leader replaces
+    /// the member.
     func sendLostServer(_ uid: ServerUID, to peer: Peer) {
-        // A member that was left behind with this one must not replace it. So it hears that first.
+        // First tell the peer which members a shrink has excluded, so that an excluded member does not try to replace
+        // the lost member.
         if let cluster = lost[uid]?.creation?.clusterID { sendLeftBehind(to: peer, of: cluster) }
         send(.serversLost([uid]), to: peer)
     }
 
-    /// Deletes the lost servers of a cluster: another member of it is made on this node, the cluster was deleted, or an
-    /// operator wants it.
+    /// Deletes this node's `lost` members of `cluster`. Called when a new member of the cluster is created on this
+    /// node, when the cluster is deleted, or at an operator's request.
     ///
-    /// - Parameter end: the entry that has ended the whole cluster, if one has.
+    /// - Parameter end: the entry that deleted the whole cluster, or `nil` if the cluster still exists.
     func deleteLostServers(of cluster: ClusterID, _ end: PeerMessage.DeletedCluster? = nil) {
         guard !lost.isEmpty else { return }
         for (uid, server) in lost.sorted(by: { $0.key < $1.key }) where server.creation?.clusterID == cluster {
@@ -55,7 +59,8 @@ extension Kernel {
 
     // MARK: On other nodes
 
-    /// Another node says that these servers are lost there. The message may name servers of many clusters.
+    /// Handles a peer's report that its members `servers` are lost, and schedules their replacement. The members may
+    /// belong to many clusters.
     func receiveLostServers(_ servers: [ServerUID], from peer: Peer) {
         guard peer.isUp else { return }
         let all = Set(servers)
@@ -69,13 +74,14 @@ extension Kernel {
         }
     }
 
-    /// Has housekeeping look at the lost and damaged members of a server's cluster.
+    /// Adds `server` to the list that `replaceLostMembers()` checks periodically for lost and corrupted members of its
+    /// cluster.
     func addToRepairs(_ server: HostedServer) {
         if !serversWithLostMembers.contains(where: { $0 === server }) { serversWithLostMembers.append(server) }
     }
 
-    /// Replaces lost and damaged members where a server of this node leads. Other servers remember lost ones, since they
-    /// may lead later.
+    /// Replaces lost and corrupted members in the clusters whose leader is on this node. Followers keep their lists of
+    /// lost members, because they may become leader later.
     func replaceLostMembers() {
         for server in serversWithLostMembers {
             func isGone(_ uid: ServerUID) -> Bool {
@@ -100,18 +106,20 @@ extension Kernel {
         }
     }
 
-    /// Replaces a member whose data is gone by a new one, which gets its vote once it has the log. A member of an open move
-    /// is only removed: the other one takes its place.
+    /// Replaces a member whose data is lost with a new member, which becomes a voter once it has caught up. If the old
+    /// member is part of a move in progress, it is only removed, and the other member of the move takes its place.
     ///
-    /// - Parameter peer: the node of the new member.
-    /// - Returns: the new member; `nil` if there is none, or if that is not possible now. The next housekeeping tries again.
+    /// - Parameter peer: the node that will host the new member.
+    /// - Returns: the new member's ID, or `nil` if no member was added. If the replacement is not possible now, the
+    ///   next periodic check retries it.
     func replaceMember(_ old: Member, of server: HostedServer, on peer: Peer) -> ServerUID? {
         guard server.core.configuration.move?.involves(old.uid) != true else {
             endMove(of: server, removing: old, because: "\(old.id) is lost or damaged")
             return nil
         }
         guard let nodeID = peer.id else { return nil }
-        // If the node refused the new member, the old member would have lost its vote for nothing.
+        // Check first that the node can host the new member. Otherwise the cluster would lose the old member's vote
+        // without gaining a replacement.
         let eligibility = nodeID == old.nodeID ? Eligibility(for: .addition) : eligibility(for: .healing, in: server)
         let node = facts(about: nodeID, named: peer.name, for: server.creation.clusterName)
         let mayUseReserve =
@@ -131,26 +139,29 @@ extension Kernel {
         return new.uid
     }
 
-    /// Whether a leader can remove a member now: a majority of the other voters must be up and write to their disks.
-    /// Finding that out takes a moment, so the first call for a voter returns `false`, and the caller asks again.
+    /// Returns whether the leader can safely remove `old` now: a majority of the other voters must be up and able to
+    /// write to disk. The check is asynchronous, so the first call for a voter returns `false` and the caller must
+    /// retry.
     ///
-    /// - Parameter successor: a member that must be among those that write.
+    /// - Parameter successor: a member that must be among the members that are able to write.
     func mayRemove(_ old: Member, from server: HostedServer, for successor: ServerUID? = nil) -> Bool {
         server.core.membershipRefusal == nil && missingMajority(of: server, without: old) == nil
             && (!old.isVoter || canDoWithout(old, in: server, with: successor))
     }
 
-    /// Whether a member is getting the log, after which it will vote. A cluster gets back one member at a time.
+    /// Returns whether a new member is catching up in order to become a voter. A cluster rebuilds only one member at a
+    /// time.
     func hasMemberCatchingUp(in server: HostedServer) -> Bool {
         server.core.configuration.members.contains { member in
             guard !member.isVoter, member.role != .nonVoter, let peer = peersByID[member.nodeID] else { return false }
-            // A member that is broken, or that its node refuses to host, never catches up.
+            // Ignore members that are lost or corrupted, or that their node refuses to host, because they will never
+            // catch up.
             return peer.isUp && server.loggedRefusals[peer.name] == nil && !server.lostMembers.contains(member.uid)
                 && !server.damagedMembers.contains { $0.uid == member.uid }
         }
     }
 
-    /// Asks the nodes of new members, which have nothing yet, to host them.
+    /// Asks the nodes of new members that have not replicated any entries yet to start these members.
     private func inviteReplacements(of server: HostedServer) {
         guard server.core.role == .leader else { return }
         for member in server.core.peerOverview where member.match == .zero {
@@ -162,6 +173,6 @@ extension Kernel {
 }
 
 extension Member {
-    /// The role in which a member begins that takes the place of this one.
+    /// The initial role of a member that replaces this member.
     var roleOfSuccessor: MemberRole { role == .nonVoter ? .nonVoter : .promotable(target: .zero) }
 }

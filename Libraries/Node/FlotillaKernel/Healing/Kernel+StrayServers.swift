@@ -3,8 +3,9 @@ import FlotillaFleet
 import FlotillaStorage
 import FlotillaWire
 
-/// Servers that their clusters have left. A server hears of its removal from the members that it knows, and all of these may
-/// have moved while its node was away. So it asks all nodes.
+/// Handles stray members, which were removed from their cluster but still exist on their node. A member normally learns
+/// of its removal from the members that it knows, but all of them may have moved while its node was offline. A member
+/// without a leader therefore asks all nodes.
 extension Kernel {
     func reportStrays() {
         guard straySchedule.isDue(at: now) else { return }
@@ -16,7 +17,8 @@ extension Kernel {
         }
     }
 
-    /// Has the leaders here tell servers of another node that they are no members.
+    /// Handles a peer's list of members that may have been removed. For each member that is not in the configuration,
+    /// the local leader notifies the member of its removal, and may allow the peer to delete it.
     func receive(_ strays: [Stray], from peer: Peer) {
         var obsolete: [ServerUID] = []
         for stray in strays {
@@ -33,7 +35,8 @@ extension Kernel {
         if !obsolete.isEmpty { send(.obsolete(obsolete), to: peer) }
     }
 
-    /// The data of a removed member is kept while its cluster is short, unless it takes the capacity that a new member needs.
+    /// Returns whether a removed member's data on `peer` must be kept. The data is always kept for a pinned cluster.
+    /// For a managed cluster it is kept while the cluster is under-replicated, unless a new member needs the space.
     private func keepsRemovedData(of leader: HostedServer, on peer: Peer) -> Bool {
         guard leader.core.configuration.isManaged, let id = peer.id else { return true }
         if case .refused(.lacks) = eligibility(for: .healing, in: leader).verdict(
@@ -44,7 +47,8 @@ extension Kernel {
         return isShort(leader)
     }
 
-    /// Deletes servers that managed clusters have removed. No operator knows of these, so nobody else would.
+    /// Deletes local members that their leaders have reported as removed from a managed cluster. These removals are
+    /// automatic, so no operator would delete the members.
     func deleteObsolete(_ uids: [ServerUID]) {
         guard !isCandidate(identity.id) else { return }
         for server in uids.filter(straySchedule.isOld).compactMap({ servers[$0] }) {
