@@ -10,12 +10,13 @@ import Synchronization
     import Darwin
 #endif
 
-/// A command that runs with the input and the output of this program, together with all processes that it starts.
+/// An external command that inherits this process's standard input and output, together with all processes that the
+/// command starts.
 ///
-/// A supervisor process runs between this program and the command. It ends the command at its deadline, or when this
-/// program dies.
+/// A supervisor process runs between this process and the command. The supervisor terminates the command at its
+/// deadline, or when this process dies.
 package final class ChildProcess: Sendable {
-    /// When a command that still runs gets SIGTERM and SIGKILL.
+    /// The times at which a command that is still running receives SIGTERM and SIGKILL.
     package struct Deadline: Sendable {
         package var terminate: ContinuousClock.Instant
         package var kill: ContinuousClock.Instant
@@ -26,11 +27,11 @@ package final class ChildProcess: Sendable {
         }
     }
 
-    /// How a command has ended.
+    /// How a command has exited.
     package struct Ending: Sendable {
-        /// The exit status as a shell reports it: 128 plus the signal's number if a signal has ended the command.
+        /// The exit status as a shell reports it: 128 plus the signal's number if a signal has terminated the command.
         package var status: Int32
-        /// Whether its deadline had passed, or its task was cancelled.
+        /// Whether the command was terminated because its deadline had passed or the waiting task was cancelled.
         package var isForced: Bool
 
         package init(status: Int32, isForced: Bool = false) {
@@ -47,12 +48,12 @@ package final class ChildProcess: Sendable {
     /// The deadlines that were last sent to the supervisor.
     private let deadlines: Mutex<supervisor_deadlines>
 
-    /// Starts a command. Call `ended` afterwards.
+    /// Starts a command. The caller must then call `ended(lingers:)`.
     ///
     /// - Parameters:
-    ///   - grace: the longest time between SIGTERM and SIGKILL.
-    ///   - usesTerminal: whether the command may read from this program's terminal, if there is one. Then it stays in
-    ///     this program's process group, so that the terminal treats both alike.
+    ///   - grace: the maximum time between SIGTERM and SIGKILL.
+    ///   - usesTerminal: whether the command may read from this process's terminal, if there is one. The command then
+    ///     stays in this process's process group, so that both receive the terminal's input and signals.
     /// - Throws: `ControlFailure` with status 126 when no process can be started.
     package init(
         _ command: [String], environment: [String: String], grace: Duration, deadline: Deadline? = nil,
@@ -101,16 +102,18 @@ package final class ChildProcess: Sendable {
             error == ENOENT ? 127 : 126, "\(program): \(String(cString: strerror(error)))", code: .commandFailed)
     }
 
-    // MARK: Waiting for the end
+    // MARK: Waiting for the command to exit
 
-    /// Waits until the command and all processes that it has started have ended. Cancelling the task ends the command.
+    /// Waits until the command and all processes that it has started have exited. Cancelling the task terminates the
+    /// command.
     ///
-    /// - Parameter lingers: called if the command ended a while ago, but processes that it has started still run.
+    /// - Parameter lingers: called if the command exited a while ago, but processes that it has started are still
+    ///   running.
     /// - Throws: `ControlFailure` with status 126 or 127 when the command can't be run.
     package func ended(lingers: @escaping @Sendable () -> Void = {}) async throws(ControlFailure) -> Ending {
         let result = await withTaskCancellationHandler {
             await withCheckedContinuation { continuation in
-                // The wait blocks for as long as the command runs, so it gets a thread of its own.
+                // Wait on a dedicated thread, because the wait blocks for as long as the command runs.
                 Thread.detachNewThread { [self] in
                     let result = readReports(lingers)
                     while waitpid(supervisor, nil, 0) < 0, errno == EINTR {}
@@ -134,19 +137,20 @@ package final class ChildProcess: Sendable {
             case .expired: return .success(Ending(status: report.value, isForced: true))
             }
         }
-        // Somebody has killed the supervisor.
+        // The socket closed without a final report, so the supervisor was killed. Kill the command's process group too.
         if let group { kill(-group, SIGKILL) }
         return .success(Ending(status: 128 + SIGKILL))
     }
 
-    // MARK: Orders
+    // MARK: Messages to the supervisor
 
-    /// Moves the deadline, unless the command is being ended already.
+    /// Replaces the command's deadline. Does nothing if cancellation has already requested the command's termination.
     package func move(to deadline: Deadline) {
         changeDeadlines { if $0.terminate != 0 { $0 = supervisor_deadlines(deadline) } }
     }
 
-    /// Passes a signal on to all processes of the command, unless the terminal has sent it to them too.
+    /// Forwards a signal to all processes of the command, unless they have already received the signal from the
+    /// terminal.
     package func passOn(_ signal: CaughtSignal) { send(signal.order) }
 
     private func changeDeadlines(_ change: (inout supervisor_deadlines) -> Void) {
@@ -157,7 +161,8 @@ package final class ChildProcess: Sendable {
     }
 
     private func send(_ order: supervisor_order) {
-        // This fails only if the supervisor has ended or is stopped. `ended` reports the outcome.
+        // Ignore errors: sending fails only if the supervisor has exited or is suspended, and `ended(lingers:)` reports
+        // the outcome.
         _ = withUnsafeBytes(of: order) {
             sendto(socket, $0.baseAddress, $0.count, Int32(MSG_DONTWAIT) | Int32(MSG_NOSIGNAL), nil, 0)
         }
@@ -178,10 +183,11 @@ extension Int64 {
     fileprivate init(nanosecondsOf duration: Duration) { self.init(duration / .nanoseconds(1)) }
 }
 
-/// Waits for the next record from a pipe or socket, whose writer sends each in one piece.
+/// Blocks until the next fixed-size record arrives on a pipe or socket. The writer must send each record with a single
+/// write.
 ///
-/// - Parameter empty: any value of the record's type.
-/// - Returns: `nil` at the end.
+/// - Parameter empty: any value of the record's type, which is used as the read buffer.
+/// - Returns: `nil` at the end of the input or on an error.
 func readRecord<Record: BitwiseCopyable>(_ empty: Record, from file: Int32) -> Record? {
     var record = empty
     while true {

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// A command that does its work in a context.
+/// A subcommand that takes its output streams and environment from a `ControlContext`.
 package protocol ControlCommand: ParsableCommand {
     func execute(_ context: ControlContext) async throws
 }
@@ -12,18 +12,18 @@ package struct ProgramEnded: Error {
     package init(status: Int32) { self.status = status }
 }
 
-/// Parses the arguments of a program whose commands are `ControlCommand`s, runs one, and reports how it has ended.
+/// Parses the arguments of a command-line tool, runs the selected `ControlCommand`, and reports any failure.
 package struct CommandRunner {
     private let program: any ParsableCommand.Type
     private let context: ControlContext
     private let reporter: FailureReporter
 
-    /// Runs one command, and returns its exit code.
+    /// Runs the subcommand that `arguments` selects, and returns the exit code.
     ///
     /// - Parameters:
-    ///   - program: the outermost command.
-    ///   - notes: the program's own notes about unused arguments.
-    ///   - failure: turns an error into a message and an exit code.
+    ///   - program: the root command.
+    ///   - notes: additional notes about unused arguments, which are printed before the subcommand runs.
+    ///   - failure: converts an error into a message and an exit code.
     package static func run(
         _ program: any ParsableCommand.Type, _ arguments: [String], in context: ControlContext,
         notes: [String] = [], failure: (any Error) -> ControlFailure = { ControlFailure($0) }
@@ -50,7 +50,8 @@ package struct CommandRunner {
             try await command.execute(context)
             return 0
         } catch is ControlOutput.Ended {
-            // `run` gets the error from the output, and reports it.
+            // The output can't be written. Return 0 here, because `run` checks `context.output.failure` and reports the
+            // error.
             return 0
         } catch let child as ProgramEnded {
             let failure = ControlFailure(child.status, "the command failed or was interrupted", code: .commandFailed)
@@ -62,7 +63,8 @@ package struct CommandRunner {
         }
     }
 
-    /// Prints the help: as a result if it was asked for, as an error if a subcommand is missing.
+    /// Prints the help text: to standard output if the user asked for help, or as a usage error if a subcommand is
+    /// missing.
     private func help(_ command: any ParsableCommand) -> Int32 {
         guard type(of: command).configuration.subcommands.isEmpty else {
             return reportUsage("A subcommand is missing.", text: program.helpMessage(for: type(of: command)))
@@ -76,7 +78,8 @@ package struct CommandRunner {
         }
     }
 
-    /// The parser also throws an error for `--help` and `--version`.
+    /// Reports an error from the argument parser, and returns the exit code. The parser also throws for `--help` and
+    /// `--version`, whose text is printed as normal output.
     private func report(parserError error: any Error) -> Int32 {
         let text = program.fullMessage(for: error)
         guard program.exitCode(for: error).isSuccess else {

@@ -3,24 +3,26 @@ import FlotillaWire
 
 /// The reason why a command fails, and its exit code.
 package struct ControlFailure: Error, CustomStringConvertible {
-    /// The cluster said no: not found, rejected.
+    /// The exit code for a request that was rejected, or whose target was not found.
     package static let refused: Int32 = 1
-    /// The command line, or a file that it names, makes no sense.
+    /// The exit code for invalid arguments, or for an invalid file that an argument names.
     package static let usage: Int32 = 2
-    /// The outcome is unknown: the command may or may not have taken effect.
+    /// The exit code for an unknown outcome: the command may or may not have taken effect.
     package static let unknown: Int32 = 3
-    /// No leader or no connection; nothing was done.
+    /// The exit code if there is no leader or no connection. The command has had no effect.
     package static let unavailable: Int32 = 4
-    /// What was printed may lack something: a node did not answer, or the output could not be written.
+    /// The exit code for incomplete output: a node did not respond, or the output could not be written.
     package static let incomplete: Int32 = 5
 
     package var exitCode: Int32
     package var code: FailureCode
     package var description: String
-    /// What to do about it. It is printed below the description.
+    /// Advice for the user on how to resolve the failure, which is printed below the description.
     package var advice: String?
 
-    /// - Parameter code: the code in JSON output, if it is more specific than the exit code.
+    /// Creates a failure with an exit code and a message.
+    ///
+    /// - Parameter code: the error code in JSON output; `nil` to derive it from the exit code.
     package init(_ exitCode: Int32, _ description: String, code: FailureCode? = nil) {
         self.code = code ?? FailureCode(exitCode: exitCode)
         self.exitCode = exitCode
@@ -30,7 +32,8 @@ package struct ControlFailure: Error, CustomStringConvertible {
     /// Wraps an error from a cluster or a node, and adds advice if there is any.
     package init(_ exitCode: Int32, reporting error: FlotillaError) {
         self.init(exitCode, error.description, code: FailureCode(error.code))
-        // If the error names a leader, that leader exists and is only unreachable. Its cluster must not be shrunk.
+        // Omit the advice about a lost majority if the error names a leader. That leader exists and is only
+        // unreachable, so `server shrink` must not be used.
         if error.code == .noLeader, error.leader == nil { advice = Self.adviceWithoutLeader }
     }
 
@@ -45,9 +48,10 @@ package struct ControlFailure: Error, CustomStringConvertible {
         }
     }
 
-    /// Returns this failure for a command that has already had an effect. Its exit code never means "nothing was done".
+    /// Returns this failure as reported by a command that has already had an effect. The exit code `unavailable`, which
+    /// means that nothing was done, is changed to `unknown`.
     ///
-    /// - Parameter done: what was done, or may have been.
+    /// - Parameter done: a description of what was or may have been done, which is prepended to the message.
     package func following(_ done: String) -> ControlFailure {
         var failure = ControlFailure(exitCode == Self.unavailable ? Self.unknown : exitCode, "\(done): \(description)")
         if failure.exitCode == exitCode { failure.code = code }
@@ -55,7 +59,7 @@ package struct ControlFailure: Error, CustomStringConvertible {
         return failure
     }
 
-    /// The harmless steps come first.
+    /// The advice for a cluster without a leader. The safe steps are listed before the step that can lose data.
     private static let adviceWithoutLeader = """
         If this persists, a majority of the members may be down. Start their nodes with the correct data directories.
         If the nodes are running, check the network between them.

@@ -2,14 +2,15 @@ import FlotillaText
 import Foundation
 import Synchronization
 
-/// Where bytes go: standard output, standard error, or a test's memory. After an error it takes nothing more.
+/// An output stream of a command: standard output, standard error, or a buffer in tests. After a write has failed, all
+/// further writes are discarded.
 package struct ControlOutput: Sendable {
-    /// Thrown to end a command whose output can't be written.
+    /// Thrown to stop a command whose output can't be written.
     package struct Ended: Error {
         package init() {}
     }
 
-    /// The first error, for all copies of an output.
+    /// Holds the first write error. This is a class, so that all copies of a `ControlOutput` share the error.
     private final class Outcome: Sendable {
         let error = Mutex<(any Error)?>(nil)
     }
@@ -36,7 +37,7 @@ package struct ControlOutput: Sendable {
         self.init(isTerminal: isatty(file) == 1) { try writeAll($0, to: file) }
     }
 
-    /// Takes bytes, in order.
+    /// Writes bytes to the output, or records the error if the write fails. Concurrent writes are serialized.
     package func write(_ bytes: [UInt8]) {
         outcome.error.withLock { first in
             guard first == nil else { return }
@@ -44,16 +45,17 @@ package struct ControlOutput: Sendable {
         }
     }
 
-    /// Writes a line of text. Control characters other than line feeds and TABs are escaped: a terminal would obey them.
+    /// Writes a line of text. Control characters other than line feeds and tabs are escaped, because a terminal would
+    /// interpret them.
     package func line(_ text: String) { write(VisibleText.lines(Array(text.utf8)) + [UInt8(ascii: "\n")]) }
 
-    /// The error of a failed write, if any. It is `nil` if the reader has just gone away, which is not an error.
+    /// The error of a failed write, if any. A pipe whose reader has exited is not considered an error.
     package var failure: (any Error)? {
         let error = outcome.error.withLock { $0 }
         return (error as? WriteError)?.isUnread == true ? nil : error
     }
 
-    /// Throws `Ended` if something could not be written, so that a command goes no further.
+    /// Throws `Ended` if any write has failed, so that the command stops early.
     package func check() throws { if outcome.error.withLock({ $0 != nil }) { throw Ended() } }
 }
 
@@ -61,7 +63,7 @@ package struct ControlOutput: Sendable {
 private struct WriteError: Error, CustomStringConvertible {
     let number: Int32
 
-    /// Whether the reader has gone, like `head` after its last line, or there never was one.
+    /// Whether the output has no reader: either the reader has exited, as `head` does, or the descriptor is not open.
     var isUnread: Bool { number == EPIPE || number == EBADF }
     var description: String { "can't write the output: \(String(cString: strerror(number)))" }
 }
@@ -73,7 +75,8 @@ private func writeAll(_ bytes: [UInt8], to file: Int32) throws(WriteError) {
         if count >= 0 {
             rest = rest.dropFirst(count)
         } else if errno == EAGAIN {
-            // Another process has made the terminal or the pipe non-blocking.
+            // Wait until the descriptor is writable, because another process has made the terminal or pipe
+            // non-blocking.
             var place = pollfd(fd: file, events: Int16(POLLOUT), revents: 0)
             _ = poll(&place, 1, -1)
         } else if errno != EINTR {
@@ -84,9 +87,9 @@ private func writeAll(_ bytes: [UInt8], to file: Int32) throws(WriteError) {
 
 /// The outputs, the input and the environment of a command.
 package struct ControlContext: Sendable {
-    /// For results.
+    /// The stream for a command's results, normally standard output.
     package var output: ControlOutput
-    /// For everything else.
+    /// The stream for errors, notes and progress messages, normally standard error.
     package var errors: ControlOutput
     /// The environment variables.
     package var environment: [String: String]
@@ -113,7 +116,7 @@ package struct ControlContext: Sendable {
     /// Prints a one-line note about input that is unused, or is read in a way that the user may not intend.
     package func note(_ text: String) { errors.line("\(notePrefix)note: \(VisibleText.line(text))") }
 
-    /// Writes a value as one line of JSON with its keys in order.
+    /// Writes a value to `output` as one line of JSON with sorted keys.
     package func json(_ value: some Encodable) throws { output.write(try JSON.encode(value) + [UInt8(ascii: "\n")]) }
 }
 

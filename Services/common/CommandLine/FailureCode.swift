@@ -9,7 +9,7 @@ package struct FailureCode: Equatable, Sendable {
     /// The code of an error from a node or from the client library.
     package init(_ code: FlotillaError.Code) { name = code.description }
 
-    /// The general code for failures with an exit code.
+    /// Creates the default code for an exit code, for failures that have no more specific code.
     init(exitCode: Int32) {
         self =
             switch exitCode {

@@ -34,7 +34,7 @@ struct FailureReporter {
         let view = View(
             code: failure.code.name, message: failure.description, advice: failure.advice,
             exit_status: failure.exitCode)
-        // Encoding strings and an integer does not fail.
+        // `try?` hides no error here, because encoding strings and an integer cannot fail.
         if isJSON, let json = try? JSON.encode(["error": view]) {
             context.errors.write(json + [UInt8(ascii: "\n")])
         } else if let text {

@@ -1,6 +1,6 @@
 import ArgumentParser
 
-/// How results are written.
+/// The format in which a command prints its results (`--output`).
 package enum OutputFormat: String, ExpressibleByArgument, CaseIterable {
     case text
     case json

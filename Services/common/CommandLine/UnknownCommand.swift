@@ -1,16 +1,19 @@
 import ArgumentParser
 import FlotillaText
 
-/// An unknown word in a position where a command is expected.
+/// The usage error for an unknown word in a position where a subcommand is expected.
 ///
-/// The parser itself would complain about the first option after the word, or call the word an unexpected argument.
+/// The argument parser's own error is misleading: it complains about the first option after the word, or calls the word
+/// an unexpected argument.
 struct UnknownCommand: CustomStringConvertible {
     private let word: String
-    /// The commands before it, beginning with the program.
+    /// The commands that precede the unknown word, beginning with the executable's name.
     private let parents: [String]
     private let guess: String?
 
-    /// - Returns: `nil` if all commands exist.
+    /// Finds the first unknown subcommand in `arguments`.
+    ///
+    /// - Returns: `nil` if all subcommands exist.
     init?(in arguments: [String], of program: any ParsableCommand.Type) {
         var command = program
         var parents = [program._commandName]

@@ -1,10 +1,10 @@
 import Foundation
 
-/// Temporary files without a name. They disappear with the process, however it ends.
+/// Creates temporary files that have no directory entry, so that they disappear even if the process crashes.
 package enum UnnamedFile {
-    /// Creates such a file in a directory, for reading and writing.
+    /// Creates an unnamed temporary file in `directory`, for reading and writing.
     ///
-    /// - Returns: its descriptor.
+    /// - Returns: the file descriptor.
     package static func open(in directory: String) throws -> Int32 {
         let unnamed = openUnnamed(directory)
         if unnamed >= 0 { return unnamed }
@@ -19,10 +19,11 @@ package enum UnnamedFile {
         return descriptor
     }
 
-    /// Creates such a file in a directory, for writing. Call `name` once it is complete.
+    /// Creates an unnamed file in `directory`, for writing. Call `name(_:_:)` to give the file a path once it is
+    /// complete.
     ///
     /// - Parameter permissions: the file's permissions, before the umask is applied.
-    /// - Returns: its descriptor; `nil` if the system or the file system has no such files.
+    /// - Returns: the file descriptor; `nil` if the operating system or the file system does not support `O_TMPFILE`.
     package static func openToName(in directory: String, permissions: mode_t) -> Int32? {
         #if canImport(Glibc)
             let file = Foundation.open(directory, __O_TMPFILE | O_DIRECTORY | O_WRONLY | O_CLOEXEC, permissions)
@@ -42,8 +43,8 @@ package enum UnnamedFile {
 
     private static func link(to file: Int32) -> String { "/proc/self/fd/\(file)" }
 
-    /// Opens a file that never has a name, so that even a process killed right here leaves nothing. Returns a negative
-    /// number if the system or the file system has no such files.
+    /// Opens a file with `O_TMPFILE`, so that no file remains even if the process is killed during creation. Returns a
+    /// negative number if the operating system or the file system does not support that flag.
     private static func openUnnamed(_ directory: String) -> Int32 {
         #if canImport(Glibc)
             Foundation.open(directory, __O_TMPFILE | O_DIRECTORY | O_RDWR | O_CLOEXEC, 0o600)

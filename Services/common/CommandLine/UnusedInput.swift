@@ -1,11 +1,12 @@
 import ArgumentParser
 import FlotillaText
 
-/// Options and environment variables that a command is given and does not use.
+/// Detects options and environment variables that a command was given but does not use.
 enum UnusedInput {
     /// Prints a note for each unused option or variable.
     ///
-    /// - Throws: `ControlFailure` for input that would be misread.
+    /// - Throws: `ControlFailure` if the input is not valid UTF-8, or if `--cluster` or `--id` is repeated with
+    ///   different values.
     static func check(
         _ arguments: [String], for command: any ParsableCommand, of program: any ParsableCommand.Type,
         _ context: ControlContext

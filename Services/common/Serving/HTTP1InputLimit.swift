@@ -11,7 +11,7 @@ final class HTTP1InputLimit: ChannelInboundHandler {
     private var undecodedBytes = 0
     private(set) var isDiscarding = false
 
-    /// Records that the decoder has produced a part of a request.
+    /// Resets the count of undecoded bytes. Called whenever the decoder has produced a part of a request.
     func noteProgress() { undecodedBytes = 0 }
 
     func discardFurtherInput() { isDiscarding = true }
@@ -25,7 +25,8 @@ final class HTTP1InputLimit: ChannelInboundHandler {
 
     func channelReadComplete(context: ChannelHandlerContext) {
         context.fireChannelReadComplete()
-        // The application may have stopped reading in the middle of a body.
+        // Keep reading while input is being discarded, because the application may have stopped reading in the middle
+        // of a body.
         if isDiscarding { context.read() }
     }
 }

@@ -16,9 +16,9 @@ final class HTTP1Persistence: ChannelDuplexHandler {
 
     private enum Phase {
         case acceptingRequests
-        /// The last request has begun.
+        /// No further requests are accepted, but pending responses are still written.
         case draining
-        /// The last response is complete.
+        /// The last response is complete, and the connection is being closed.
         case closing
     }
 
@@ -34,7 +34,7 @@ final class HTTP1Persistence: ChannelDuplexHandler {
     private var isReadingBody = false
     private var isShuttingDown = false
     private var mayLinger = true
-    /// Completes when the socket has taken the latest complete response.
+    /// Completes when the most recent complete response has been written to the socket.
     private var lastWrite: EventLoopFuture<Void>?
 
     private init(onError: @escaping (any Error) -> Void) { self.onError = onError }
@@ -67,9 +67,10 @@ final class HTTP1Persistence: ChannelDuplexHandler {
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
         if error is HTTPParserError {
-            // Input after the last request must not disturb the last response.
+            // Ignore parser errors in input that follows the last request, so that they do not abort the last response.
             guard !input.isDiscarding else { return }
-            // The application responds to a malformed head with status 400.
+            // Expect one more response if the error is in a request head, because the application responds to it with
+            // status 400.
             if !exchange(&isReadingBody, with: false) { unanswered.append(Framing()) }
             refuseFurtherRequests()
         }
@@ -103,7 +104,8 @@ final class HTTP1Persistence: ChannelDuplexHandler {
         switch unwrapOutboundIn(data) {
         case .head(let head) where head.status.code >= 200:
             context.write(wrapOutboundOut(.head(prepare(head, for: request))), promise: promise)
-        // HTTP/1.0 has no informational responses.
+        // Drop informational responses to HTTP/1.0 clients, which do not support them, and the body of a response to
+        // HEAD.
         case .head where request.isHTTP10, .body where request.omitsBody: promise?.succeed()
         case .head, .body: context.write(data, promise: promise)
         case .end:
@@ -120,14 +122,15 @@ final class HTTP1Persistence: ChannelDuplexHandler {
         if isShuttingDown || !response.isKeepAlive { refuseFurtherRequests() }
         guard phase == .draining, unanswered.count == 1 else { return response }
         response.headers.replaceOrAdd(name: "Connection", value: "close")
-        // HTTP/1.0 has no chunks, so a body of unknown length ends with the connection.
+        // HTTP/1.0 has no chunked encoding, so a body of unknown length is terminated by closing the connection.
         if request.isHTTP10, !response.headers.contains(name: "Content-Length") { response.version = .http1_0 }
         return response
     }
 
     // MARK: Closing
 
-    /// The application closes its output when it will write no more responses.
+    /// Closes the connection after the last write if the application closes only the output, which means that it will
+    /// write no more responses. Other close modes are passed through.
     func close(context: ChannelHandlerContext, mode: CloseMode, promise: EventLoopPromise<Void>?) {
         guard mode == .output else { return context.close(mode: mode, promise: promise) }
         context.channel.closeFuture.cascade(to: promise)
@@ -161,7 +164,8 @@ final class HTTP1Persistence: ChannelDuplexHandler {
 }
 
 extension HTTPRequestHead {
-    /// The decoder parses nothing after a request that asks for another protocol, even if the server declines.
+    /// Whether the connection can be reused after this request. That excludes `CONNECT` and `Upgrade` requests, because
+    /// the decoder parses nothing after them even if the server declines the protocol switch.
     fileprivate var allowsNextRequest: Bool {
         isKeepAlive && version != .http1_0 && method != .CONNECT && !headers.contains(name: "Upgrade")
     }

@@ -8,7 +8,9 @@ package struct HTTP1Server: HTTPChannelHandler {
     package let responder: Responder
     private let onError: @Sendable (any Error) -> Void
 
-    /// - Parameter onError: receives the errors of a connection, for the log.
+    /// Creates a handler that passes each request to `responder`.
+    ///
+    /// - Parameter onError: called with each connection error, for logging.
     package init(onError: @escaping @Sendable (any Error) -> Void = { _ in }, responder: @escaping Responder) {
         (self.onError, self.responder) = (onError, responder)
     }

@@ -2,13 +2,13 @@ import FlotillaText
 import Foundation
 import Logging
 
-/// How lines are logged.
+/// The format of a service's log lines.
 package enum LogFormat: String, CaseIterable, Sendable {
     case text
     case json
 }
 
-/// Writes one line a message to standard error, as text or as JSON.
+/// A log handler that writes each message to standard error as one line of text or JSON.
 package struct LineLogHandler: LogHandler {
     package var logLevel: Logger.Level
     package var metadata: Logger.Metadata = [:]

@@ -12,7 +12,7 @@ package final class LineWriter: Sendable {
         var isWriting = false
     }
 
-    /// The most lines that are buffered.
+    /// The maximum number of buffered lines.
     static let linesMax = 4_096
 
     /// The process's standard error. At exit, the process waits up to a second for buffered lines to be written.
@@ -29,9 +29,11 @@ package final class LineWriter: Sendable {
     private let output: @Sendable (String) -> Void
     private let warningPrefix: String
 
+    /// Creates a writer that passes batches of lines to `output`.
+    ///
     /// - Parameters:
-    ///   - warningPrefix: precedes the line that reports dropped lines.
-    ///   - output: takes whole lines, and may block.
+    ///   - warningPrefix: the prefix of the line that reports dropped lines.
+    ///   - output: called with complete lines. It may block.
     init(warningPrefix: String = "", _ output: @escaping @Sendable (String) -> Void) {
         self.warningPrefix = warningPrefix
         self.output = output

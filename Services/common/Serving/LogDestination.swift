@@ -8,8 +8,8 @@ package struct LogDestination: Sendable {
 
     private let isJournal: Bool
 
-    /// Compares the file with the device and inode in `JOURNAL_STREAM`. The presence of the variable is not enough,
-    /// because a process with redirected output inherits the variable too.
+    /// Detects whether `descriptor` is connected to journald, by comparing its device and inode with `JOURNAL_STREAM`.
+    /// The presence of the variable is not enough, because a process with redirected output inherits the variable too.
     init(_ descriptor: Int32, environment: [String: String]) {
         var file = stat()
         isJournal = fstat(descriptor, &file) == 0 && environment["JOURNAL_STREAM"] == "\(file.st_dev):\(file.st_ino)"

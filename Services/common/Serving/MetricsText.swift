@@ -1,4 +1,4 @@
-/// Metrics as Prometheus reads them, in its own text format or in that of OpenMetrics 1.0.
+/// Builds a metrics page in the Prometheus text format or in the OpenMetrics 1.0 format.
 ///
 /// The samples are grouped by metric. The metrics appear in the order in which they were first added.
 package struct MetricsText: Sendable {
@@ -7,7 +7,7 @@ package struct MetricsText: Sendable {
         case prometheus
         case openMetrics
 
-        /// What goes into `Content-Type`.
+        /// The value of the `Content-Type` header for this format.
         package var contentType: String {
             switch self {
             case .prometheus: "text/plain; version=0.0.4; charset=utf-8"
@@ -15,7 +15,7 @@ package struct MetricsText: Sendable {
             }
         }
 
-        /// The format that a client asks for (`Accept`).
+        /// Selects the format that a request's `Accept` header asks for. The default is the Prometheus format.
         package init(accept: String?) {
             self = accept?.contains("application/openmetrics-text") == true ? .openMetrics : .prometheus
         }
@@ -40,10 +40,10 @@ package struct MetricsText: Sendable {
     private let format: Format
     private var order: [String] = []
     private var families: [String: Family] = [:]
-    /// The names and labels of all samples so far.
+    /// The name and labels of every sample added so far, for detecting duplicates.
     private var places: Set<String> = []
 
-    /// Creates a text without metrics.
+    /// Creates an empty page in the given format.
     package init(_ format: Format) { self.format = format }
 
     /// Adds a sample, unless there is one with this name and these labels. Names may come from state machines, and
@@ -61,8 +61,8 @@ package struct MetricsText: Sendable {
     /// Adds a histogram.
     ///
     /// - Parameters:
-    ///   - bounds: the highest value of each bucket, rising.
-    ///   - counts: how many values each bucket has, and one more for those above the last.
+    ///   - bounds: the inclusive upper bound of each bucket, in ascending order.
+    ///   - counts: the non-cumulative count of each bucket, followed by the count of values above the last bound.
     package mutating func add(
         _ name: String, histogram help: String, _ labels: [Label] = [], bounds: [Double], counts: [UInt64], sum: Double
     ) {
@@ -85,14 +85,15 @@ package struct MetricsText: Sendable {
         families[name]?.samples.append(sample)
     }
 
-    /// The whole text.
+    /// The complete page, ready to be sent as a response body.
     package var text: String {
         var text = ""
         for name in order {
             guard let family = families[name] else { continue }
             var (shown, kind) = (name, family.kind.rawValue)
             if format == .openMetrics, family.kind == .counter, name.hasSuffix("_total") {
-                // OpenMetrics names a counter without `_total`. A state machine may have a gauge of that shorter name.
+                // OpenMetrics omits `_total` from a counter's family name. If a state machine already has a metric with
+                // that shorter name, keep the full name and declare the type as unknown.
                 let short = String(name.dropLast("_total".count))
                 if families[short] == nil { shown = short } else { kind = "unknown" }
             }

@@ -3,7 +3,7 @@ import Foundation
 import Hummingbird
 import Synchronization
 
-/// Shows pages only to those who give a password (HTTP basic). Any user name will do.
+/// Middleware that requires a password through HTTP Basic authentication. Any user name is accepted.
 final class PasswordGate: RouterMiddleware {
     private let password: Mutex<PagePassword>
 

@@ -2,17 +2,20 @@ import Foundation
 import ServiceLifecycle
 import Synchronization
 
-/// Reports that a program is ready, once all of its ports listen. It prints the line that scripts wait for, and tells
-/// systemd.
+/// Reports that a program is ready once all of its ports are listening. Prints the `ready` line that scripts wait for,
+/// and notifies systemd.
 ///
-/// Call `addListener()` for each service that listens, and then run this in the same group.
+/// Call `addListener()` for each service that listens on a port, and then run this service in the same service group.
 package final class Readiness: Service {
     private let manager: ServiceManager
     private let writeLine: @Sendable (String) -> Void
-    /// `run()` counts as pending too, so that nothing is reported while listeners are still being added.
+    /// The number of events still awaited, and the words of the `ready` line. The call of `run()` is one of the events,
+    /// so that readiness is not reported while listeners are still being added.
     private let state: Mutex<(pending: Int, words: [String])>
 
-    /// - Parameter program: what follows "ready" in the line.
+    /// Creates the service.
+    ///
+    /// - Parameter program: the text that follows "ready" in the printed line.
     package init(
         of program: String, under manager: ServiceManager,
         writeLine: @escaping @Sendable (String) -> Void = Readiness.printUnbuffered
@@ -22,15 +25,16 @@ package final class Readiness: Service {
         state = Mutex((pending: 1, words: ["ready", program]))
     }
 
-    /// Makes the report wait for one more service.
+    /// Registers a service that must be listening before readiness is reported.
     ///
-    /// - Returns: what that service must call once, when it listens. The addresses are appended to the line.
+    /// - Returns: a callback that the service must call once, when it is listening. The addresses are appended to the
+    ///   `ready` line.
     package func addListener() -> @Sendable (_ addresses: [String]) -> Void {
         state.withLock { $0.pending += 1 }
         return { self.finishOne(adding: $0) }
     }
 
-    /// Allows the report, and waits until the group shuts down.
+    /// Marks the list of listeners as complete, so that readiness can be reported, and waits for graceful shutdown.
     package func run() async throws {
         finishOne(adding: [])
         try await gracefulShutdown()
@@ -47,7 +51,7 @@ package final class Readiness: Service {
         manager.tellReady()
     }
 
-    /// Whoever started the process waits for the line, so it must not stay in a buffer.
+    /// Prints a line and flushes the output, because the parent process may be waiting for the line.
     package static func printUnbuffered(_ line: String) {
         print(line)
         fflush(nil)

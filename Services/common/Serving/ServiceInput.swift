@@ -9,7 +9,7 @@ package struct ServiceInput {
     /// The notes about unused input that have not been logged yet.
     package var notes: [String]
 
-    /// Looks at the arguments and the environment of this process.
+    /// Collects notes about the unused arguments and environment variables of this process.
     ///
     /// - Parameter repeatable: the options that may be given several times.
     package init(of program: VariableReader, repeatable: Set<String> = []) {
@@ -19,7 +19,8 @@ package struct ServiceInput {
             + program.notes(on: ProcessInfo.processInfo.environment)
     }
 
-    /// Runs a service with its settings and its logger. An error becomes one line on standard error, and an exit status.
+    /// Creates the service's settings and logger, and runs `serve`. Any error is printed as one line on standard error,
+    /// and rethrown as an `ExitCode`.
     package consuming func run(
         as label: String, logLevel: String?, logFormat: String?, _ serve: (ServiceSettings, Logger) async throws -> Void
     ) async throws {
@@ -47,8 +48,8 @@ package struct ServiceInput {
         notes = []
     }
 
-    /// Writes why the program ends, as one line on standard error. Notes that are not logged yet go first: a misspelt
-    /// variable may be the cause.
+    /// Prints a fatal error as one line on standard error. Notes that have not been logged yet are printed first,
+    /// because a misspelled variable may be the cause of the error.
     package func report(_ error: any Error) {
         let log = LogDestination.standardError
         let lines =

@@ -2,30 +2,31 @@ import Foundation
 import Logging
 import ServiceLifecycle
 
-/// Reports a program's state to systemd, by datagrams to the socket that `NOTIFY_SOCKET` names. Without that variable
-/// it does nothing.
+/// Reports a program's state to systemd, by sending datagrams to the socket that `NOTIFY_SOCKET` names. Does nothing if
+/// that variable is not set.
 ///
-/// As the last service of a group it is stopped first, so it can report that the group begins to stop.
+/// The manager is the last service in its group and is therefore stopped first, so it can report the start of the
+/// shutdown.
 package struct ServiceManager: Service {
-    /// A path, or `@` and an abstract name.
+    /// The value of `NOTIFY_SOCKET`: a path, or `@` followed by an abstract socket name.
     private let socketName: String?
     private let logger: Logger
 
-    /// The manager of a process.
+    /// Creates a manager that reads `NOTIFY_SOCKET` from `environment`.
     ///
-    /// - Parameter logger: gets a warning for each message that can't be sent.
+    /// - Parameter logger: receives a warning for each notification that can't be sent.
     package init(environment: [String: String] = ProcessInfo.processInfo.environment, logger: Logger) {
         socketName = environment["NOTIFY_SOCKET"].flatMap { $0.isEmpty ? nil : $0 }
         self.logger = logger
     }
 
-    /// Reports what the program is doing before it serves. `systemctl status` shows the text.
+    /// Reports what the program is doing during startup. `systemctl status` shows the text.
     package func tellStatus(_ text: String) { tell([], status: text) }
 
-    /// Reports that the program is ready. `systemctl start` waits for this. `Readiness` decides when.
+    /// Sends `READY=1`, for which `systemctl start` waits. Called by `Readiness` once all ports are listening.
     func tellReady() { tell(["READY=1"], status: "Serving") }
 
-    /// Waits until the group begins to shut down, and reports that.
+    /// Waits until graceful shutdown begins, and then sends `STOPPING=1` to systemd.
     package func run() async throws {
         try await gracefulShutdown()
         tell(["STOPPING=1"], status: "Stopping")
@@ -33,7 +34,8 @@ package struct ServiceManager: Service {
 
     private func tell(_ lines: [String], status: String) {
         guard let socketName else { return }
-        // What follows a line feed would be a message of its own.
+        // Replace control characters with spaces, because systemd would parse the text after a line feed as a separate
+        // notification.
         let status = status.utf8.map { $0 < UInt8(ascii: " ") ? UInt8(ascii: " ") : $0 }
         let message = Array((lines + ["STATUS="]).joined(separator: "\n").utf8) + status
         do { try Self.send(message, to: socketName) } catch {
@@ -54,7 +56,8 @@ extension ServiceManager {
         static let datagrams = SOCK_DGRAM
     #endif
 
-    /// Blocks while the socket is full. If `READY=1` were dropped, the start of the service would never complete.
+    /// Sends one datagram to systemd. Blocks while the socket's buffer is full, because the service would never finish
+    /// starting if `READY=1` were dropped.
     private static func send(_ message: [UInt8], to name: String) throws(Failure) {
         let socket = socket(AF_UNIX, datagrams, 0)
         guard socket >= 0 else { throw .ofLastCall }
@@ -64,13 +67,14 @@ extension ServiceManager {
         }
     }
 
-    /// Calls a function with the address of a socket and its length.
+    /// Calls `body` with the `sockaddr` of the Unix domain socket `name`, and with the length of that address.
     static func withAddress<Value>(
         of name: String, _ body: (UnsafePointer<sockaddr>, socklen_t) -> Value
     ) throws(Failure) -> Value {
         var path = Array(name.utf8)
         switch path.first {
-        // An abstract name begins with a zero, and the length of the address says where it ends.
+        // An abstract socket name begins with a NUL byte, and is delimited by the address length instead of a
+        // terminator.
         case UInt8(ascii: "@"): path[0] = 0
         case UInt8(ascii: "/"): path.append(0)
         default: throw Failure(reason: "it begins neither with / nor with @")

@@ -6,12 +6,12 @@ import Logging
 import ServiceLifecycle
 import UnixSignals
 
-/// The startup and shutdown code that the programs of services share.
+/// The startup and shutdown code that the service executables share.
 package enum ServiceProgram {
-    /// The status for bad usage. The systemd units don't start a program again that has ended with it.
+    /// The exit status for invalid usage. The systemd units do not restart a service that exits with this status.
     package static let usage: Int32 = 2
 
-    /// Runs a program with the arguments of its process, and ends the process.
+    /// Parses the process's arguments, runs the command, and exits the process with the resulting status.
     package static func main(_ program: any AsyncParsableCommand.Type) async -> Never {
         ignoreHangups()
         do {
@@ -37,8 +37,8 @@ package enum ServiceProgram {
     /// does not restart a service that SIGHUP has terminated. Call this function before any other startup work.
     package static func ignoreHangups() { signal(SIGHUP, SIG_IGN) }
 
-    /// Throws if a `certs-dir` can't be used. Without this check, a program that reads it only when it connects would
-    /// fail after it has reported that it is ready.
+    /// Throws if the certificates in `certsDirectory` can't be loaded. Without this check, a program that loads them
+    /// only when it connects would fail after reporting that it is ready.
     package static func check(certsDirectory: String?) async throws(FlotillaError) {
         guard let certsDirectory else { return }
         do { _ = try await WatchedFiles.certificates(in: certsDirectory) } catch {
@@ -46,12 +46,12 @@ package enum ServiceProgram {
         }
     }
 
-    /// The services of a program as one group. SIGTERM and SIGINT stop them, the last one first, and so does a service
-    /// that ends. A service that fails cancels the others.
+    /// Combines a program's services into a service group. SIGTERM, SIGINT or a service that finishes shuts the group
+    /// down gracefully, in reverse order. A service that throws cancels the other services.
     package static func group(
         of services: [any Service], under manager: ServiceManager, logger: Logger
     ) -> ServiceGroup {
-        // The group's messages below the level of warnings are only noise here.
+        // Suppress the service group's log messages below the warning level, which are of no use to operators.
         var quiet = logger
         quiet.logLevel = max(logger.logLevel, .warning)
         return ServiceGroup(

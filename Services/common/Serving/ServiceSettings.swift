@@ -7,15 +7,16 @@ import Logging
 package struct ServiceSettingError: Error, CustomStringConvertible {
     package let description: String
 
-    /// Creates an error about a setting, under the name that the user knows it by.
+    /// Creates an error for the setting `name`, which is spelled as in the documentation.
     package init(_ name: String, _ reason: String) { description = "\(name): \(reason)" }
 }
 
-/// Settings of a service that have a flag and an environment variable each: FLOTILLA_ and the flag's name in capitals.
+/// Reads a service's settings. Each setting comes from a command-line option or else from an environment variable,
+/// whose name is `FLOTILLA_` followed by the option's name in upper case.
 package struct ServiceSettings: Sendable {
     private let environment: [String: String]
 
-    /// Settings of a process.
+    /// Creates a reader for the given environment variables.
     package init(environment: [String: String] = ProcessInfo.processInfo.environment) {
         self.environment = environment
     }
@@ -31,7 +32,8 @@ package struct ServiceSettings: Sendable {
         return value.flatMap { TypedText.word($0).isEmpty ? nil : $0 }
     }
 
-    /// A path at which something may be created.
+    /// Returns a setting that names a file or directory that may be created, or `nil` if the setting is not given.
+    /// Throws if the path is invalid.
     package func path(_ name: String, _ flag: String?) throws -> String? {
         guard let text = flag ?? variable(name) else { return nil }
         do { return try TypedText.path(text) } catch { throw ServiceSettingError(name, error.description) }
@@ -44,7 +46,7 @@ package struct ServiceSettings: Sendable {
         return elements
     }
 
-    /// `HOST:PORT`.
+    /// Parses a setting of the form `HOST:PORT`. Returns `nil` if the setting is not given.
     package func address(_ name: String, _ flag: String?) throws -> NodeAddress? {
         try text(name, flag).map { try Self.address($0, of: name) }
     }
@@ -53,7 +55,7 @@ package struct ServiceSettings: Sendable {
         do { return try TypedText.address(text) } catch { throw ServiceSettingError(name, "\(error)") }
     }
 
-    /// A number within a range.
+    /// Parses a numeric setting, and throws unless it is within `range`. Returns `nil` if the setting is not given.
     package func number<Number: LosslessStringConvertible & Comparable>(
         _ name: String, _ flag: String?, in range: ClosedRange<Number>
     ) throws -> Number? {
@@ -64,7 +66,7 @@ package struct ServiceSettings: Sendable {
         return number
     }
 
-    /// The case of an enum that the setting names.
+    /// Parses a setting whose value is one of the cases of an enum. Returns `nil` if the setting is not given.
     package func choice<Value: RawRepresentable<String> & CaseIterable>(
         _ name: String, _ flag: String?, of type: Value.Type = Value.self
     ) throws -> Value? {
@@ -76,7 +78,8 @@ package struct ServiceSettings: Sendable {
         return value
     }
 
-    /// true or false.
+    /// Returns a Boolean setting: `true` if the command-line flag is set, and otherwise the value of the environment
+    /// variable, which defaults to `false`.
     package func flag(_ name: String, _ isSet: Bool) throws -> Bool {
         guard !isSet, let text = text(name, nil) else { return isSet }
         guard let value = TypedText.choice(text, of: [("true", true), ("false", false)]) else {
@@ -85,7 +88,7 @@ package struct ServiceSettings: Sendable {
         return value
     }
 
-    /// The nodes to connect to.
+    /// Returns the addresses in the `endpoints` setting, which defaults to `127.0.0.1:7401`.
     package func endpoints(_ flag: String?) throws -> [NodeAddress] {
         try (list("endpoints", flag) ?? ["127.0.0.1:7401"]).map { try Self.address($0, of: "endpoints") }
     }

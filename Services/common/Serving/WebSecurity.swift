@@ -6,7 +6,7 @@ import ServiceLifecycle
 /// Protects web pages with a TLS certificate and an optional password. Changed files take effect without a restart.
 package struct WebSecurity: Service {
     let certificates: PageCertificates
-    /// `nil` if nobody is asked for a password.
+    /// The middleware that checks the password; `nil` if no password is required.
     let gate: PasswordGate?
     private let credentials: Credentials
     private let certificateFiles: WatchedFiles<CertificateFiles, Credentials>
@@ -14,10 +14,10 @@ package struct WebSecurity: Service {
     private let pause: Duration
     private let logger: Logger
 
-    /// Reads what the settings `certs-dir` and `web-password-file` name.
+    /// Loads the certificate and the password that the settings `certs-dir` and `web-password-file` refer to.
     ///
     /// - Parameter pause: the interval at which the files are checked for changes.
-    /// - Returns: `nil` without a directory: the pages are open to everybody then.
+    /// - Returns: `nil` if `certsDirectory` is `nil`. The pages are then served without TLS or authentication.
     package static func open(
         certsDirectory: String?, passwordFile: String?, lookingEvery pause: Duration = .seconds(10), logger: Logger
     ) async throws(ServiceSettingError) -> WebSecurity? {

@@ -8,19 +8,19 @@ import Logging
 import NIOCore
 import ServiceLifecycle
 
-/// Serves pages for Prometheus and for people, and `/healthz` for health checks.
+/// An HTTP server for a service's metrics and status pages, and for the `/healthz` health check.
 package struct WebService: Service {
     private let application: any ApplicationProtocol
     private let address: NodeAddress
 
-    /// A service on an address.
+    /// Creates a server that listens on `address` when it is run.
     ///
     /// - Parameters:
     ///   - name: the value of the `Server` header.
-    ///   - security: who may see the pages; `nil` for everybody, over plain connections.
-    ///   - onReady: called with the port once it serves.
-    ///   - isReady: answers `/readyz`; `nil` if there is no such page.
-    ///   - addPages: adds all other pages.
+    ///   - security: the TLS certificate and password; `nil` for plain HTTP without authentication.
+    ///   - onReady: called with the port once the server is listening.
+    ///   - isReady: provides the result of `/readyz`; `nil` to omit that endpoint.
+    ///   - addPages: registers all other routes.
     package init(
         at address: NodeAddress, name: String, security: WebSecurity?, logger: Logger,
         onReady: @escaping @Sendable (Int) -> Void, isReady: (@Sendable () async -> Bool)? = nil,
@@ -28,7 +28,8 @@ package struct WebService: Service {
     ) throws {
         self.address = address
         let router = Router(options: .autoGenerateHeadEndpoints)
-        // The gate applies only to routes that are added after it. Health checks have no password.
+        // Add the health checks before the password middleware, which applies only to later routes, so that they need
+        // no password.
         router.get("/healthz") { _, _ in Response.text("ok\n") }
         if let isReady {
             router.get("/readyz") { _, _ in
@@ -39,7 +40,7 @@ package struct WebService: Service {
         }
         if let gate = security?.gate { router.add(middleware: gate) }
         addPages(router)
-        // The framework's messages below the level of warnings are only noise here.
+        // Suppress Hummingbird's log messages below the warning level, which are of no use to operators.
         var quiet = logger
         quiet.logLevel = max(logger.logLevel, .warning)
         let http = HTTPServerBuilder { HTTP1Server(responder: $0) }
@@ -52,9 +53,9 @@ package struct WebService: Service {
             onServerRunning: { channel in onReady(channel.localAddress?.port ?? 0) }, logger: quiet)
     }
 
-    /// Serves until it is told to stop.
+    /// Serves requests until graceful shutdown.
     ///
-    /// - Throws: if it can't listen.
+    /// - Throws: `ListenFailure` if the server can't listen on its address.
     package func run() async throws {
         do { try await application.run() } catch let error as IOError {
             throw ListenFailure(address: address, error)
@@ -62,7 +63,8 @@ package struct WebService: Service {
     }
 }
 
-/// A service can't listen on its address. It is no `FlotillaError`, so that the program ends with status 1.
+/// The error of a service that can't listen on its address. This is deliberately not a `FlotillaError`, so that the
+/// program exits with status 1.
 package struct ListenFailure: Error, CustomStringConvertible {
     package let description: String
 
@@ -73,7 +75,7 @@ package struct ListenFailure: Error, CustomStringConvertible {
 }
 
 extension Response {
-    /// Returns a response with a text of the given content type, which must not be cached.
+    /// Returns a response with `text` as its body, the given content type, and `Cache-Control: no-store`.
     package static func text(
         _ text: String, type: String = "text/plain; charset=utf-8", status: HTTPResponse.Status = .ok
     ) -> Response {
