@@ -1,12 +1,13 @@
 import FlotillaWire
 import Foundation
 
-/// All that the members of the clusters with one name count, as the page shows it.
+/// The response of `/cluster.json`: all metrics of the members of the clusters with a given name, for the status page.
 struct ClusterValues: Encodable {
     struct Value: Encodable {
         var name: String
         var help: String
-        /// One for each server, as text: JavaScript would round large numbers. `nil` where a server has none.
+        /// The metric's value for each member, in the order of `servers`; `nil` if a member lacks the metric. The
+        /// values are strings, because JavaScript would round large numbers.
         var numbers: [String?]
     }
 
@@ -14,7 +15,7 @@ struct ClusterValues: Encodable {
         var node: String
         var state: String
         var note: String
-        /// The identity of its cluster, if that is known.
+        /// The ID of the member's cluster, if known.
         var clusterID: String?
     }
 
@@ -22,7 +23,7 @@ struct ClusterValues: Encodable {
     var values: [Value] = []
 
     init(named name: String, in fleet: Fleet) {
-        // An invalid name is that of no cluster.
+        // No cluster can have an invalid name, so return an empty result.
         guard let name = try? ClusterName(name) else { return }
         let members = fleet.nodes.flatMap { node in
             (node.overview?.servers ?? []).filter { $0.cluster == name }.map { (node: node.name, server: $0) }
@@ -33,7 +34,7 @@ struct ClusterValues: Encodable {
                 clusterID: fleet.identities.cluster(of: server)?.description)
         }
         let names = Set(members.flatMap { $0.server.values.map(\.name) })
-        // What is true now comes before what was counted since the start.
+        // List the gauges before the counters, whose names end in `_total`.
         values = names.sorted { ($0.hasSuffix("_total") ? 1 : 0, $0) < ($1.hasSuffix("_total") ? 1 : 0, $1) }.map {
             name in
             Value(

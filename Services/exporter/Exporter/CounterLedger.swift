@@ -1,28 +1,29 @@
 import FlotillaWire
 
-/// Remembers what was counted of servers that are gone, so that sums over a node's servers never fall while the node runs:
-/// Prometheus takes a counter that falls for one that began anew.
+/// Remembers the last counter values of deleted and restarted members, so that the sum over a node's members never
+/// decreases while the node runs. Prometheus would interpret a decrease as a counter reset.
 struct CounterLedger {
     private struct Page {
         var incarnation: Incarnation
-        /// What was counted of each server when it was seen last.
+        /// The counter values of each member at the previous scrape.
         var servers: [ServerUID: [String: UInt64]] = [:]
         var retired: [String: UInt64] = [:]
     }
 
     private var pages: [String: Page] = [:]
 
-    /// Forgets nodes that are none of these.
+    /// Discards the records of all nodes that are not in `nodes`.
     mutating func keep(_ nodes: Set<String>) { pages = pages.filter { nodes.contains($0.key) } }
 
-    /// What has to be added to the sums of a node's counters.
+    /// Records a node's current counters, and returns the totals of its deleted and restarted members by counter name.
+    /// The caller adds these totals to the sums over the current members.
     mutating func retired(of node: String, _ overview: NodeOverview) -> [String: UInt64] {
         var page = pages[node] ?? Page(incarnation: overview.node.incarnation)
         if page.incarnation != overview.node.incarnation { page = Page(incarnation: overview.node.incarnation) }
         let now = Dictionary(overview.servers.map { ($0.uid, $0.counts) }) { first, _ in first }
         for (uid, old) in page.servers {
             let left = now[uid] ?? [:]
-            // Gone, or begun anew: a server that was stopped and started counts from nothing.
+            // A lower or missing value means that the member was deleted, or was restarted and counts from zero again.
             for (name, count) in old where left[name] ?? 0 < count { page.retired[name, default: 0] &+= count }
         }
         page.servers = now

@@ -1,18 +1,21 @@
 import FlotillaText
 import FlotillaWire
 
-/// Which clusters are shown one by one.
+/// Selects the clusters whose members get individual metrics (`--details`).
 struct DetailFilter: Sendable {
     private let patterns: [NamePattern]
-    /// How many servers are shown at most.
+    /// The maximum number of members that get individual metrics.
     let limit: Int
 
-    /// - Parameter pattern: names with commas between them, in which `*` stands for any characters; `nil` for no cluster.
+    /// Creates a filter from a list of name patterns.
+    ///
+    /// - Parameter pattern: comma-separated cluster names, in which `*` matches any characters; `nil` to match no
+    ///   cluster.
     init(pattern: String?, limit: Int) {
         patterns = TypedText.list(pattern ?? "").map { NamePattern($0) }
         self.limit = limit
     }
 
-    /// Whether a cluster is shown.
+    /// Returns whether the cluster's name matches one of the patterns.
     func matches(_ cluster: String) -> Bool { patterns.contains { $0.matches(cluster) } }
 }

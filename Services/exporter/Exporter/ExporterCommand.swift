@@ -8,7 +8,7 @@ import ServiceLifecycle
 
 /// The command line of `flotilla-exporter`.
 package struct ExporterCommand: AsyncParsableCommand {
-    /// What `--help` says.
+    /// The command's name, version and help text.
     package static let configuration = CommandConfiguration(
         commandName: "flotilla-exporter",
         abstract: "Serves Prometheus metrics and a status page for a fleet of Flotilla nodes.",
@@ -40,10 +40,10 @@ package struct ExporterCommand: AsyncParsableCommand {
     var logLevel: String?
     @Option(help: "The log format: text or json (default text).") var logFormat: String?
 
-    /// For the argument parser.
+    /// Creates the command with no options set. Required by the argument parser.
     package init() {}
 
-    /// Serves until it is told to stop. Whatever keeps it from that is one line on standard error.
+    /// Runs the exporter until it receives SIGTERM or SIGINT. A fatal error is printed as one line on standard error.
     package func run() async throws {
         try await ServiceInput(of: .exporter).run(
             as: "flotilla.exporter", logLevel: logLevel, logFormat: logFormat, serve)
@@ -77,7 +77,7 @@ package struct ExporterCommand: AsyncParsableCommand {
         await watcher.shutDown()
     }
 
-    /// The address of the page, as browsers take it.
+    /// Returns the URL of the status page.
     static func page(at address: NodeAddress, port: Int, isEncrypted: Bool) -> String {
         "\(isEncrypted ? "https" : "http")://\(NodeAddress(host: address.host, port: UInt16(clamping: port)))/"
     }

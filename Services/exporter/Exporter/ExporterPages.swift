@@ -5,12 +5,12 @@ import Hummingbird
 import Logging
 import NIOCore
 
-/// What the exporter serves.
+/// The exporter's HTTP endpoints.
 struct ExporterPages: Sendable {
     let watcher: FleetWatcher
     let details: DetailFilter
 
-    /// Adds `/metrics` for Prometheus, `/`, `/fleet.json` and `/cluster.json` for people.
+    /// Adds the routes: `/metrics` for Prometheus, and `/`, `/fleet.json` and `/cluster.json` for the status page.
     func add(to router: Router<BasicRequestContext>) {
         router.get("/metrics") { request, _ in
             let format = MetricsText.Format(accept: request.headers[.accept])

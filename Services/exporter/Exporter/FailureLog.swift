@@ -1,15 +1,17 @@
 import Logging
 
-/// Logs why something fails when the cause is new, and not at each scrape.
+/// Logs failed requests to nodes only when the cause changes, instead of at every scrape.
 struct FailureLog {
     private let logger: Logger
     private var causes: [String: String] = [:]
 
     init(_ logger: Logger) { self.logger = logger }
 
-    /// Takes the outcome of one look at the nodes. What is not named any more is forgotten.
+    /// Records the results of one scrape, and logs new failures and recoveries. Subjects that are not in `outcomes` are
+    /// no longer tracked.
     ///
-    /// - Parameter outcomes: what was asked for, such as "the metrics of n1", and why it failed; `nil` if it did not.
+    /// - Parameter outcomes: for each request, its subject, such as "the metrics of n1", and the cause of its failure,
+    ///   or `nil` if it succeeded.
     mutating func record(_ outcomes: [(subject: String, cause: String?)]) {
         var now: [String: String] = [:]
         for (subject, cause) in outcomes {

@@ -1,80 +1,83 @@
 import FlotillaWire
 import Foundation
 
-/// All nodes, as they were seen at one moment.
+/// The status of all nodes, as collected by one scrape.
 struct Fleet: Sendable {
-    /// A node.
+    /// The status of one node.
     struct Node: Sendable {
-        /// Its name; the address where it is looked for, as long as nobody knows its name.
+        /// The node's name, or its address while the name is unknown.
         var name: String
         var address: NodeAddress
-        /// What it says of itself; `nil` when it does not answer.
+        /// The status and metrics that the node has reported; `nil` if the node did not respond.
         var overview: NodeOverview?
-        /// Why it does not.
+        /// The reason why the request to the node failed; `nil` if the node responded.
         var failure: String?
-        /// What was counted of servers that the node does not show any more.
+        /// The counter totals of the node's deleted and restarted members (see `CounterLedger`).
         var retired: [String: UInt64] = [:]
 
         var isUp: Bool { overview != nil }
     }
 
-    /// The nodes in the order of their names, none twice.
+    /// The nodes, sorted by name and without duplicates.
     var nodes: [Node]
-    /// When they were asked, and how long that took.
+    /// When the nodes were queried, and how many seconds the queries took.
     var time = Date.now
     var seconds = 0.0
     var identities = ClusterIdentities()
 }
 
-/// A cluster, as its members on the nodes that answer show it.
+/// The status of a cluster, assembled from its members on the nodes that have responded.
 struct FleetCluster: Sendable {
-    /// A member.
+    /// The status of one member of the cluster.
     struct Server: Sendable {
         var node: String
         var server: NodeOverview.Server
-        /// How many entries of the leader's log are not durable here; `nil` where nobody leads.
+        /// The number of entries in the leader's log that are not yet durable on this member; `nil` if the cluster has
+        /// no leader or the member is not running.
         var lag: UInt64?
     }
 
     var name: String
-    /// Its identity, if another cluster has the same name.
+    /// The cluster ID if it is needed to distinguish this cluster from another with the same name, and otherwise `nil`.
     var namesakeID: ClusterID?
-    /// Whether only lost or removed servers are left of it, and a cluster that lives has its name now.
+    /// Whether all remaining members are `lost` or removed, and another, working cluster now has the same name.
     var isReplaced = false
     var machine: String
-    /// Who leads, by the member of the highest term that knows.
+    /// The leader according to the member with the highest term, among the members that know of a leader.
     var leader: String?
     var servers: [Server]
-    /// The nodes of members that no node shows, as far as they are known.
+    /// The nodes of the members that no node has reported, as far as the cluster list identifies them.
     var missingNodes: [String]
 
-    /// How many of its members no node shows.
+    /// The number of configured members that no node has reported.
     var missingCount: Int {
         max(0, Int(clamping: servers.compactMap { $0.server["members"] }.max() ?? 0) - servers.count)
     }
 
-    /// Whether it should have a leader, and no member knows one.
+    /// Whether no member knows of a leader. Always `false` for a cluster that has been replaced.
     var lacksLeader: Bool { leader == nil && !isReplaced }
 
-    /// Whether it has a member that runs, or can be started again.
+    /// Whether the cluster has a member that is running or can be restarted.
     fileprivate var lives: Bool { servers.contains { $0.server.state != "lost" && $0.server.state != "removed" } }
 
-    /// Whether something of it is not as it should be.
+    /// Whether the cluster needs attention: it has no leader, is under-replicated or full, or has a member that is
+    /// missing, halted, `lost`, diverged or unable to write snapshots.
     var hasTrouble: Bool {
         leader == nil || servers.contains { $0.server.state == "halted" || $0.server.state == "lost" }
             || servers.contains { $0.server["members_differ"] == 1 } || missingCount > 0 || shortage != nil
             || isFull || servers.contains { $0.server["snapshot_failing"] == 1 }
     }
 
-    /// Whether its machine refuses to grow, since it has reached a limit of its own.
+    /// Whether the state machine has reached its own size limit, and therefore rejects commands that add data.
     var isFull: Bool { servers.contains { $0.server.usedRatio ?? 0 >= 1 } }
 
-    /// What its leader says if it has too few voters.
+    /// The leader's explanation of why the cluster has too few voters; `nil` if it has enough.
     var shortage: String? { servers.first { $0.server["short"] == 1 }?.server.note }
 }
 
 extension Fleet {
-    /// Whether all other nodes answer and none of them knows this one. Then an operator has had them forget it.
+    /// Returns whether the node was removed with `node forget`, which is assumed if all other nodes respond and none of
+    /// them lists the node as a peer.
     static func isForgotten(_ name: String, by nodes: [Node]) -> Bool {
         let others = nodes.filter { $0.name != name }
         return !others.isEmpty
@@ -84,7 +87,7 @@ extension Fleet {
             }
     }
 
-    /// The clusters, in the order of their names and identities.
+    /// The clusters, sorted by name and then by ID.
     var clusters: [FleetCluster] {
         var servers: [ClusterName: [FleetCluster.Server]] = [:]
         for node in nodes {
@@ -104,7 +107,8 @@ extension Fleet {
         return all.map { id, cluster in
             var cluster = cluster
             cluster.isReplaced = livingCount > 0 && !cluster.lives
-            // The remains of an earlier cluster don't change the labels of the one that lives.
+            // If only one cluster with the name is working, omit its ID, so that leftover members of an earlier cluster
+            // don't change its metric labels.
             if all.count > 1, livingCount > 1 || !cluster.lives { cluster.namesakeID = id }
             return cluster
         }
@@ -112,7 +116,9 @@ extension Fleet {
 }
 
 extension FleetCluster {
-    /// - Parameter nodes: where it has members, if that is known.
+    /// Derives a cluster's leader and replication lag from the status of its members. `members` must not be empty.
+    ///
+    /// - Parameter nodes: the nodes on which the cluster should have members; empty if unknown.
     init(name: String, members: [Server], nodes: [String]) {
         self.name = name
         missingNodes = nodes.filter { node in !members.contains { $0.node == node } }
@@ -125,7 +131,7 @@ extension FleetCluster {
         let end = leading?.server["last_index"]
         servers = members.map { member in
             var member = member
-            // One that takes part in nothing is not behind.
+            // Report no lag for a stopped, removed or `lost` member, because it does not take part in replication.
             guard let durable = member.server["durable_index"],
                 !["stopped", "removed", "lost"].contains(member.server.state)
             else { return member }
@@ -136,14 +142,16 @@ extension FleetCluster {
 }
 
 extension NodeOverview.Server {
-    /// What is counted of it under a name.
+    /// Returns the member's metric with the given name, or `nil` if the member does not report it.
     subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
 
-    /// The bytes that its machine's limit counts, or else those that its state needs on disk.
+    /// The size in bytes that counts towards the state machine's limit. For state machines other than queues and trees,
+    /// the size of the state on disk.
     var size: UInt64 { self["queue_bytes"] ?? self["tree_used_bytes"] ?? self["live_bytes"] ?? 0 }
     var limit: UInt64? { self["tree_max_bytes"] ?? self["queue_bytes_max"] }
 
-    /// How much of its machine's nearest limit is used; `nil` without a limit.
+    /// The used fraction of the state machine's byte limit or message limit, whichever is higher; `nil` if there is no
+    /// limit.
     var usedRatio: Double? {
         guard let limit else { return nil }
         let bytes = Double(size) / Double(max(1, limit))
@@ -152,8 +160,8 @@ extension NodeOverview.Server {
         return max(bytes, messages.reduce(0) { $0 + Double(self[$1] ?? 0) } / Double(max(1, most)))
     }
 
-    /// What only grows while it runs, by name. A state machine may give its values names that the node has too: those of
-    /// the node come first, and count.
+    /// The member's counters (the metrics whose names end in `_total`), by name. If a state machine's metric has the
+    /// same name as a built-in metric, the built-in metric is listed first and is used.
     var counts: [String: UInt64] {
         Dictionary(values.lazy.filter { $0.name.hasSuffix("_total") }.map { ($0.name, $0.value) }) { first, _ in first
         }
@@ -161,6 +169,6 @@ extension NodeOverview.Server {
 }
 
 extension NodeOverview {
-    /// What is counted of the node under a name.
+    /// Returns the node's metric with the given name, or `nil` if the node does not report it.
     subscript(name: String) -> UInt64? { values.first { $0.name == name }?.value }
 }

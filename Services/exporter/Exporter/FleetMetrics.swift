@@ -1,10 +1,10 @@
 import FlotillaServing
 import FlotillaWire
 
-/// The fleet as Prometheus reads it.
+/// Renders the status of the fleet as Prometheus metrics.
 ///
-/// Sums over a node's servers always; single servers only where they are asked for, so that ten thousand clusters are no more
-/// series than one.
+/// Members' counters are summed per node. Metrics of individual members are included only for the clusters that
+/// `details` selects, so the number of time series does not grow with the number of clusters.
 struct FleetMetrics {
     let fleet: Fleet
     let details: DetailFilter
@@ -14,7 +14,7 @@ struct FleetMetrics {
         "stopped",
     ]
 
-    /// All of it.
+    /// Returns the complete metrics page in the given format.
     func text(_ format: MetricsText.Format) -> String {
         var text = MetricsText(format)
         for node in fleet.nodes { addNode(node, to: &text) }
@@ -50,7 +50,8 @@ struct FleetMetrics {
         for histogram in overview.histograms { text.add(histogram, [label]) }
     }
 
-    /// A node that came back without its disk is another one of the same name; the one that is up counts.
+    /// Adds the metrics of a node's peers. A node that has returned with a new data directory can be listed twice under
+    /// the same name, in which case the entry that is up is used.
     private func addPeers(_ overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText) {
         var seen: [String: NodeOverview.Peer] = [:]
         for peer in overview.peers where seen[peer.name.description]?.isUp != true {
@@ -64,7 +65,8 @@ struct FleetMetrics {
         }
     }
 
-    /// A node has a handful of these at most, since each takes a tenth of its time.
+    /// Adds one series for each slow state machine on a node. There are only a few such series, because each slow state
+    /// machine uses at least a tenth of the node's time.
     private func addSlowMachines(of overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText) {
         let name = "slow_machine_nanoseconds"
         let slow = overview.servers.compactMap { server in server[name].map { ("\(server.cluster)", $0) } }
@@ -74,7 +76,9 @@ struct FleetMetrics {
         }
     }
 
-    /// The ten clusters of a node that are worst off. A healthy node has one series of each kind, with 0.
+    /// Adds series for the ten clusters on a node with the highest event loop usage, tree size ratio and number of
+    /// compacted triggers. If no cluster exceeds a metric's threshold, that metric has a single series with the value
+    /// 0.
     private func addWorstClusters(of overview: NodeOverview, _ label: MetricsText.Label, to text: inout MetricsText) {
         func addWorst(_ name: String, _ help: String, above floor: Double, _ value: (NodeOverview.Server) -> Double) {
             let worst = overview.servers.map { ("\($0.cluster)", value($0)) }.filter { $0.1 > floor }.sorted {
@@ -157,7 +161,8 @@ struct FleetMetrics {
     private func addDetails(_ clusters: [FleetCluster], to text: inout MetricsText) {
         var (shown, dropped) = (0, 0)
         for cluster in clusters where details.matches(cluster.name) {
-            // Until a damaged server is removed, its node has two of one name.
+            // Skip a `lost` member if its replacement exists on the same node, because both have the same name until
+            // the `lost` member is removed.
             let working = Set(cluster.servers.filter { $0.server.state != "lost" }.map(\.server.id))
             for server in cluster.servers where server.server.state != "lost" || !working.contains(server.server.id) {
                 guard shown < details.limit else {
@@ -184,7 +189,7 @@ struct FleetMetrics {
                 "flotilla_server_replication_lag_entries", .gauge,
                 "Entries of the leader that are not durable at the server.", labels, Double(lag))
         }
-        // `flotilla_event_loop_ratio` has that one.
+        // Skip `event_loop_permille`, which is already exported as `flotilla_event_loop_ratio`.
         for value in member.server.values where value.name != "event_loop_permille" {
             text.add(value, prefix: "flotilla_server_", labels)
         }
@@ -192,10 +197,12 @@ struct FleetMetrics {
 }
 
 extension MetricsText {
-    /// Adds a value by the rules of its name: counts end in `_total`, and Prometheus counts time in seconds.
+    /// Adds a value reported by a node, and derives its type from its name. A name that ends in `_total` is a counter,
+    /// and a value in `_nanoseconds` is converted to seconds.
     fileprivate mutating func add(_ value: NamedValue, prefix: String, _ labels: [Label]) {
         let help = MetricHelp.text(for: value.name)
-        // A machine may call its values what it likes.
+        // Replace characters that Prometheus does not allow, because state machines can give their metrics arbitrary
+        // names.
         var value = value
         value.name = String(value.name.map { $0.isASCII && ($0.isLetter || $0.isNumber) ? $0 : "_" })
         if value.name.hasSuffix("_nanoseconds") {

@@ -1,4 +1,4 @@
-/// The page that shows the fleet to a person: it asks for `fleet.json` every two seconds, and needs nothing from elsewhere.
+/// The HTML status page. The page polls `fleet.json` every two seconds, and loads no external resources.
 enum FleetPage {
     static let html = #"""
         <!doctype html>

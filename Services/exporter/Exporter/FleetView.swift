@@ -1,37 +1,39 @@
 import FlotillaWire
 import Foundation
 
-/// The fleet as the page shows it.
+/// The response of `/fleet.json`: the status of the fleet in the form that the status page displays.
 struct FleetView: Encodable {
     struct Node: Encodable {
         var name: String
         var address: String
         var isUp: Bool
-        /// Why it does not answer.
+        /// The reason why the request to the node failed; `nil` if the node responded.
         var failure: String?
         var servers: Int
         var leaders: Int
-        /// Counts, from which the page works out rates.
+        /// Cumulative counters, from which the status page computes rates.
         var commands: UInt64
         var queries: UInt64
         var writtenBytes: UInt64
         var memoryBytes: UInt64
-        /// What a node of an earlier release does not tell is missing.
+        /// The node's release. This and the following optional values are `nil` if the node runs an earlier release
+        /// that does not report them.
         var release: String?
         var residentBytes: UInt64?
         var memoryLimitBytes: UInt64?
         var stateBytes: UInt64?
         var stateMaxBytes: UInt64?
-        /// Of the fuller disk, if the write-ahead log has one of its own.
+        /// The size and free space of the node's disk. If the write-ahead log is on a separate disk, the values
+        /// describe the fuller of the two disks.
         var diskBytes: UInt64?
         var diskFreeBytes: UInt64?
         var lag: UInt64
-        /// Seconds that the last batch took to become durable.
+        /// The time in seconds that the last write-ahead log batch took to become durable.
         var lastSync: Double
-        /// The commit latency's buckets: bounds in seconds, and counts.
+        /// The histogram of the commit latency: the buckets' upper bounds in seconds, and their counts.
         var latencyBounds: [Double]
         var latencyCounts: [UInt64]
-        /// What is wrong with it, a phrase each.
+        /// A short description of each problem of the node.
         var problems: [String]
     }
 
@@ -45,43 +47,45 @@ struct FleetView: Encodable {
 
     struct Cluster: Encodable {
         var name: String
-        /// Its identity, if another cluster has the same name.
+        /// The cluster ID, if another cluster has the same name.
         var id: String?
         var machine: String
         var leader: String?
         var hasTrouble: Bool
         var commands: UInt64
         var members: [Member]
-        /// How many members no node shows, and their nodes as far as they are known.
+        /// The number of members that no node has reported, and the nodes of those members as far as they are known.
         var missingCount: Int
         var missingNodes: [String]
-        /// What it waits for, if it has too few voters.
+        /// The leader's explanation of why the cluster has too few voters; `nil` if it has enough.
         var shortage: String?
-        /// The size and the limit of its state, and how much of its nearest limit is used.
+        /// The size of the cluster's state, the state machine's byte limit, and the used fraction of its byte or
+        /// message limit, whichever is higher.
         var bytes: UInt64
         var limitBytes: UInt64?
         var usedRatio: Double?
-        /// The largest share of a node's event loop that it has taken lately.
+        /// The largest fraction of a node's event loop time that a member of the cluster has recently used.
         var loopRatio: Double
     }
 
-    /// The order of the clusters. All but `name` begin with the worst.
+    /// The sort order of the clusters. Every order except `name` lists troubled clusters or the highest values first.
     enum Order: String {
         case trouble, name, size, used, loop
     }
 
-    /// When the nodes were asked, in milliseconds since 1970.
+    /// When the nodes were queried, in milliseconds since 1970.
     var time: Int64
     var nodes: [Node]
-    /// How many clusters there are, how many of them have no leader or any trouble, and how many fit what was asked for.
+    /// The numbers of all clusters, of clusters without a leader, of clusters with any problem, and of clusters that
+    /// match the search.
     var clusterCount: Int
     var leaderless: Int
     var troubled: Int
     var matching: Int
-    /// Those that are shown.
+    /// The clusters to display.
     var clusters: [Cluster]
 
-    /// The view of a fleet with all its clusters, in order of their names.
+    /// Creates a view that contains all clusters of the fleet, sorted by name.
     init(_ fleet: Fleet) {
         let all = fleet.clusters
         var lags: [String: UInt64] = [:]
@@ -97,11 +101,11 @@ struct FleetView: Encodable {
         troubled = clusters.count(where: \.hasTrouble)
     }
 
-    /// The part of the view that one page shows.
+    /// Returns a copy of the view with the clusters filtered, sorted and limited for display.
     ///
     /// - Parameters:
-    ///   - search: only clusters with this in their name.
-    ///   - limit: how many clusters at most.
+    ///   - search: text that a cluster's name must contain, ignoring case.
+    ///   - limit: the maximum number of clusters.
     func page(search: String = "", order: Order = .trouble, limit: Int = 100) -> FleetView {
         let wanted = search.isEmpty ? clusters : clusters.filter { $0.name.localizedCaseInsensitiveContains(search) }
         let weights = wanted.map { $0.weight(in: order) }

@@ -1,13 +1,14 @@
 import Foundation
 
-/// The latest view of the fleet, for all who have the page open.
+/// Caches the latest `FleetView` for all browsers that have the status page open.
 ///
-/// Asking a large fleet, or one with a silent node, takes seconds. Then a request gets the last view at once, and the next is
-/// made in the background.
+/// Querying a large fleet, or a fleet with an unresponsive node, takes seconds. In that case, a request immediately
+/// gets the cached view, and the next view is built in the background.
 actor FleetViews {
-    /// A view that takes longer than this to make is not waited for.
+    /// If the last view took longer than this to build, requests get the cached view instead of waiting for a new view.
     private let patience: Duration
-    /// An older view is not shown: nobody has had the page open meanwhile.
+    /// The maximum age of a cached view that is still served. A view gets this old only if no browser has had the page
+    /// open.
     private static let oldest = Duration.seconds(60)
 
     struct Made: Sendable {
@@ -26,14 +27,15 @@ actor FleetViews {
 
     func current() async -> Made {
         guard let latest, latest.took > patience, .now - latest.at < Self.oldest else { return await make().value }
-        // The nodes get as much rest as they have had work.
+        // Wait as long as the last refresh took before starting the next, so that the nodes are queried at most half of
+        // the time.
         if .now - latest.at >= latest.took { _ = make() }
         return latest.made
     }
 
     private func make() -> Task<Made, Never> {
         if let making { return making }
-        // Detached, so that the actor answers while the view is computed.
+        // Use a detached task, so that the actor can serve requests while the view is computed.
         let task = Task.detached { [look] in
             let began = ContinuousClock.now
             let fleet = await look()

@@ -3,19 +3,19 @@ import FlotillaWire
 import Foundation
 import Logging
 
-/// Asks the nodes what they count. Whoever asks while the nodes are being asked gets the same answer, so that many scrapers
-/// are no more trouble than one.
+/// Discovers the nodes and collects their metrics. Concurrent callers share one round of requests, so additional
+/// scrapers put no extra load on the nodes.
 actor FleetWatcher {
-    /// For how long an answer is good for others.
+    /// How long a result is reused for later callers.
     private static let freshness = Duration.milliseconds(500)
-    /// A node that nobody has named for so long, and that does not answer, is gone for good.
+    /// A discovered node is dropped if it has neither responded nor been listed as a peer for this long.
     private static let memory = Duration.seconds(3_600)
 
-    /// A node that is asked.
+    /// A node that the watcher queries.
     private struct Known {
         var name: String?
         var isEndpoint: Bool
-        /// When it was last named by a node, or answered.
+        /// When the node last responded, or was last listed as a peer by another node.
         var namedAt: ContinuousClock.Instant
     }
 
@@ -24,15 +24,17 @@ actor FleetWatcher {
     private let timeout: Duration
     private var client: FlotillaClient?
     private var known: [NodeAddress: Known]
-    /// The last answer, and when it was given by a clock that nobody sets.
+    /// The most recent result, and the time at which it was collected, by the monotonic clock.
     private var latest: (fleet: Fleet, at: ContinuousClock.Instant)?
     private var running: Task<Fleet, Never>?
     private var ledger = CounterLedger()
     private var failures: FailureLog
 
+    /// Creates a watcher, which connects to the nodes on first use.
+    ///
     /// - Parameters:
-    ///   - certsDirectory: what to show to nodes; `nil` for plain connections.
-    ///   - timeout: how long a node may take to answer.
+    ///   - certsDirectory: the directory with the client certificate; `nil` for unencrypted connections.
+    ///   - timeout: how long to wait for a node's response.
     init(endpoints: [NodeAddress], certsDirectory: String?, timeout: Duration, logger: Logger) {
         self.endpoints = endpoints
         self.certsDirectory = certsDirectory
@@ -42,7 +44,8 @@ actor FleetWatcher {
         for address in endpoints { known[address] = Known(name: nil, isEndpoint: true, namedAt: .now) }
     }
 
-    /// The fleet as it is now, or was a moment ago.
+    /// Returns the status of the fleet. Reuses a result that is less than `freshness` old, or that is currently being
+    /// collected.
     func fleet() async -> Fleet {
         if let latest, ContinuousClock.now - latest.at < Self.freshness { return latest.fleet }
         if let running { return await running.value }
@@ -54,7 +57,7 @@ actor FleetWatcher {
         return fleet
     }
 
-    /// Lets go of the connections.
+    /// Closes the connections to the nodes.
     func shutDown() async {
         await client?.shutdown()
         client = nil
@@ -64,10 +67,10 @@ actor FleetWatcher {
         let began = ContinuousClock.now
         let client: Result<FlotillaClient, FlotillaError>
         do { client = .success(try await connected()) } catch { client = .failure(error) }
-        // At the same time, so that a node which does not answer is waited for only once.
+        // Fetch the cluster list concurrently with the metrics, so that an unresponsive node costs only one timeout.
         async let listing = identities(client)
         var nodes: [Fleet.Node] = []
-        // What one round learns, the next asks: two rounds find every node that a node knows.
+        // Query in two rounds. The second round queries the peers that the first round has discovered.
         var asked: Set<NodeAddress> = []
         for _ in 0..<2 {
             let addresses = known.keys.filter { !asked.contains($0) }
@@ -84,14 +87,15 @@ actor FleetWatcher {
         }
         ledger.keep(Set(all.map(\.name)))
         let (identities, cause) = await listing
-        // Without any node the list fails too, which is no news.
+        // If no node responds, the cluster list must fail too, so don't log that failure separately.
         let listed = all.contains(where: \.isUp) ? [("the list of clusters", cause)] : []
         failures.record(all.map { ("the metrics of the node at \($0.address)", $0.failure) } + listed)
         return Fleet(
             nodes: all, time: .now, seconds: (ContinuousClock.now - began) / .seconds(1), identities: identities)
     }
 
-    /// Asks which clusters there are, as `flotilla cluster list` does. Without an answer the last one stays in use.
+    /// Fetches the cluster list, as `flotilla cluster list` does. If that fails, returns the previous list and the
+    /// cause of the failure.
     private func identities(
         _ client: Result<FlotillaClient, FlotillaError>
     ) async -> (ClusterIdentities, failure: String?) {
@@ -140,7 +144,7 @@ actor FleetWatcher {
 
     private func name(of address: NodeAddress) -> String { known[address]?.name ?? address.description }
 
-    /// Takes note of where nodes are, by what they say of themselves and of each other.
+    /// Updates the known names and addresses of nodes from the responses, including the peers that each node lists.
     private func learn(from nodes: [Fleet.Node]) {
         var places: [String: NodeAddress] = [:]
         for node in nodes {
@@ -150,7 +154,7 @@ actor FleetWatcher {
             places[node.name] = node.address
             for peer in overview.peers {
                 let name = peer.name.description
-                // One that answers at another address already is not looked for twice.
+                // Skip a peer that already responds at a different address, so that it is not queried twice.
                 guard
                     !known.contains(where: {
                         $0.value.name == name && $0.key != peer.address && isAnswering($0.key, nodes)
@@ -163,7 +167,7 @@ actor FleetWatcher {
         forget(places)
     }
 
-    /// Drops nodes that the others have forgotten, except endpoints.
+    /// Drops unresponsive nodes that were removed with `node forget`, unless they are configured as endpoints.
     private func dropForgotten(_ nodes: inout [Fleet.Node]) {
         let forgotten = nodes.filter { node in
             !node.isUp && known[node.address]?.isEndpoint == false && Fleet.isForgotten(node.name, by: nodes)
@@ -176,7 +180,8 @@ actor FleetWatcher {
         nodes.contains { $0.address == address && $0.isUp }
     }
 
-    /// Forgets addresses that nodes have left.
+    /// Drops the addresses of nodes that now respond at a different address, or that have not been seen for `memory`.
+    /// Configured endpoints are kept.
     private func forget(_ places: [String: NodeAddress]) {
         for (address, node) in known where !node.isEndpoint {
             let hasMoved = node.name.flatMap { places[$0] }.map { $0 != address } ?? false
@@ -184,10 +189,11 @@ actor FleetWatcher {
         }
     }
 
-    /// One entry for each node: an endpoint and the address that others use may be the same node.
+    /// Returns one entry per node name, sorted by name. A node may have been queried twice: at an endpoint, and at the
+    /// address that its peers use.
     private func named(_ nodes: [Fleet.Node]) -> [Fleet.Node] {
         var best: [String: Fleet.Node] = [:]
-        // In a fixed order, so that the same address stands for a node each time.
+        // Sort by address, so that every scrape chooses the same address for a node.
         for var node in nodes.sorted(by: { $0.address.description < $1.address.description }) {
             if !node.isUp { node.name = name(of: node.address) }
             if let other = best[node.name], other.isUp || !node.isUp { continue }

@@ -1,9 +1,10 @@
-/// What the values of an overview tell.
+/// The help texts of the metrics that nodes report.
 enum MetricHelp {
-    /// A sentence for people; a value of a newer node, or of a machine, has none of its own.
+    /// Returns the help text of a metric. Unknown metrics, such as those of a newer node or of a state machine, get a
+    /// generic text.
     static func text(for name: String) -> String { texts[name] ?? "What the node counts as \(name)." }
 
-    /// The values that have a sentence of their own.
+    /// The names of the metrics that have their own help text.
     static var names: [String] { texts.keys.sorted() }
 
     private static let texts = [

@@ -5,7 +5,8 @@ import FlotillaServing
 @main
 struct FlotillaNodeMain {
     static func main() async {
-        // Background threads restore states, and the event loop must be able to reuse what it frees of them.
+        // Make all threads share one malloc arena. States are loaded on background threads but freed on the event loop,
+        // which must be able to reuse that memory.
         flotilla_share_heap()
         await ServiceProgram.main(NodeCommand.self)
     }

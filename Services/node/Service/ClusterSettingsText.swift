@@ -2,9 +2,10 @@ import FlotillaKernel
 import FlotillaText
 import FlotillaWire
 
-/// The settings of single clusters, as people write them: `jobs-*:log-tail-entries=0`.
+/// Parses the `cluster-settings` setting, whose entries override settings for specific clusters, as in
+/// `jobs-*:log-tail-entries=0`.
 enum ClusterSettingsText {
-    /// A setting that a cluster may have of its own, and what is possible.
+    /// A setting that can be overridden per cluster, and the range of its valid values.
     private struct Setting {
         var key: SettingKey
         var path: WritableKeyPath<ClusterSettings, Int?>
@@ -45,7 +46,8 @@ enum ClusterSettingsText {
         return clusters
     }
 
-    /// A note for each pattern with a `*` before its end. Elsewhere in Flotilla that stands for any characters.
+    /// Returns a note for each pattern that has a `*` before its last character. Such a `*` is matched literally here,
+    /// although it is a wildcard elsewhere in Flotilla.
     static func notes(on layers: SettingLayers) throws -> [String] {
         try read(layers).keys.sorted().filter { $0.dropLast().utf8.contains(UInt8(ascii: "*")) }.map {
             "cluster-settings: in '\($0)' only a * at the end stands for any characters"
@@ -53,7 +55,7 @@ enum ClusterSettingsText {
     }
 
     private static func parts(of text: String) throws -> (pattern: String, name: String, value: String) {
-        // A cluster's name may hold a colon; that of a setting does not.
+        // Split at the last colon, because a cluster's name may contain colons but a setting's name cannot.
         guard let equals = text.lastIndex(of: "="), let colon = text[..<equals].lastIndex(of: ":") else {
             throw SettingError(.clusterSettings, "'\(text)' is not in the form NAME:SETTING=VALUE")
         }

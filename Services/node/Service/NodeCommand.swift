@@ -12,7 +12,7 @@ import ServiceLifecycle
 
 /// The command line of `flotilla-node`.
 package struct NodeCommand: AsyncParsableCommand {
-    /// What `--help` says.
+    /// The command's name, version and help text.
     package static let configuration = CommandConfiguration(
         commandName: "flotilla-node",
         abstract: "Runs a node, which hosts members of any number of Raft clusters.",
@@ -161,7 +161,7 @@ package struct NodeCommand: AsyncParsableCommand {
     @Option(help: "The log format: text or json (default text).") var logFormat: String?
     @Option(help: "A YAML or JSON file with any of these settings.") var config: String?
 
-    /// For the argument parser.
+    /// Creates the command with no options set. Required by the argument parser.
     package init() {}
 
     private var flags: [SettingKey: String] {
@@ -192,7 +192,7 @@ package struct NodeCommand: AsyncParsableCommand {
         return Dictionary(uniqueKeysWithValues: given.compactMap { key, value in value.map { (key, $0) } })
     }
 
-    /// Runs the node until it is told to stop. Whatever keeps it from running is one line on standard error.
+    /// Runs the node until it receives SIGTERM or SIGINT. A fatal error is printed as one line on standard error.
     package func run() async throws {
         var input = ServiceInput(of: .node, repeatable: ["--peer", "--cluster-setting"])
         do {

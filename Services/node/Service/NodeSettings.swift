@@ -12,9 +12,9 @@ struct NodeSettings {
     let logLevel: Logger.Level
     let logFormat: LogFormat
 
-    /// Reads and checks everything.
+    /// Reads and validates all settings.
     ///
-    /// - Throws: `SettingError` that names the setting.
+    /// - Throws: `SettingError` that names the invalid setting.
     init(_ layers: SettingLayers) throws {
         var node = NodeConfiguration(
             name: try Self.name(layers.required(.name), .name),
@@ -51,7 +51,7 @@ struct NodeSettings {
         logFormat = try layers.choice(.logFormat, [("text", .text), ("json", .json)]) ?? .text
     }
 
-    /// What is set and has no effect, or not the whole.
+    /// Returns warnings about settings that are ignored, or that cannot take full effect.
     static func notes(on layers: SettingLayers) throws -> [String] {
         var notes = try ClusterSettingsText.notes(on: layers)
         if case (let method?, let strategy?) = try syncMethods(layers), method != strategy {
@@ -72,7 +72,8 @@ struct NodeSettings {
         return notes
     }
 
-    /// The way of entries from the log into segments, and of segments out of being; what clusters may do.
+    /// Applies the settings for segments, snapshots, compaction, timeouts, sessions, healing and state machine upgrades
+    /// to `node`.
     private static func setStorage(_ node: inout NodeConfiguration, _ layers: SettingLayers) throws {
         if let count = try size(.segmentMaxEntries, layers, atMost: 1 << 24) { node.segmentMaxEntries = count }
         if let size = try size(.segmentMaxBytes, layers, atLeast: 4_096, atMost: 1 << 30) {
@@ -121,7 +122,7 @@ struct NodeSettings {
         do { return try NodeName(text) } catch { throw SettingError(key, error.description) }
     }
 
-    /// The rule for names keeps it readable in lists.
+    /// Validates a zone. Zones follow the rules for node names, so that they are readable in lists.
     private static func zone(_ text: String) throws -> String {
         do { return try NodeName(text).description } catch { throw SettingError(.zone, error.reason) }
     }
@@ -148,12 +149,12 @@ struct NodeSettings {
         return peers
     }
 
-    /// What the setting says, and what its old name says.
+    /// Returns the values of `wal-sync-method` and of its old name, `wal-write-strategy`.
     private static func syncMethods(_ layers: SettingLayers) throws -> (WALSyncMethod?, WALSyncMethod?) {
         let methods: [(String, WALSyncMethod)] = [
             ("auto", .auto), ("datasync", .datasync), ("sync", .sync), ("o_sync", .oSync),
         ]
-        // The old name, by which the same was set before there were more than two ways.
+        // `wal-write-strategy` accepts only two of the sync methods, and calls `auto` "default".
         let strategies: [(String, WALSyncMethod)] = [("default", .auto), ("o_sync", .oSync)]
         return try (layers.choice(.walSyncMethod, methods), layers.choice(.walWriteStrategy, strategies))
     }
@@ -166,7 +167,8 @@ struct NodeSettings {
         }
     }
 
-    /// This version always computes them. The setting is checked, so that nonsense is not believed in.
+    /// Parses `wal-compute-checksums`. The setting has no effect, because checksums are always computed, but an invalid
+    /// value is still rejected.
     private static func computesChecksums(_ layers: SettingLayers) throws -> Bool? {
         try layers.choice(.walComputeChecksums, [("true", true), ("false", false)])
     }

@@ -1,5 +1,5 @@
-/// Every setting of a node by the name that its flag, its environment variable and its key in a file share:
-/// `--data-dir`, `FLOTILLA_DATA_DIR`, `data-dir`.
+/// The settings of a node. The raw value is the key in the configuration file, from which the option and the
+/// environment variable are derived: `data-dir`, `--data-dir` and `FLOTILLA_DATA_DIR`.
 enum SettingKey: String, CaseIterable {
     case name
     case listen
@@ -45,13 +45,13 @@ enum SettingKey: String, CaseIterable {
     case logLevel = "log-level"
     case logFormat = "log-format"
 
-    /// Whether it has several values.
+    /// Whether the setting takes a list of values.
     var isList: Bool { self == .peers || self == .clusterSettings }
 }
 
-/// A setting that makes no sense.
+/// An error in the name or value of a node's setting.
 struct SettingError: Error, CustomStringConvertible {
-    /// The setting as the user knows it.
+    /// The setting's name, as the user writes it.
     let key: String
     let reason: String
     var description: String { "\(key): \(reason)" }

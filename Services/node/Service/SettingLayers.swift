@@ -3,18 +3,19 @@ import FlotillaText
 import Foundation
 import Yams
 
-/// The settings of a node from all the places that they may come from: flag over environment over file.
+/// Looks up a node's settings in all of their sources. Command-line options override environment variables, which
+/// override the configuration file.
 struct SettingLayers {
     private let reader: ConfigReader
 
-    /// Takes the layers together.
+    /// Combines the sources of settings.
     ///
     /// - Parameters:
-    ///   - flags: what was given on the command line, lists joined by commas.
-    ///   - environment: the process's; only names that begin with `FLOTILLA_` count. An empty value is none, but
-    ///     for a list, which it empties.
-    ///   - file: path of a YAML or JSON file; an empty one is none.
-    /// - Throws: `SettingError` when the file can't be read or holds a key that is no setting or has the wrong shape.
+    ///   - flags: the options from the command line, with lists joined by commas.
+    ///   - environment: the environment variables, of which only those that begin with `FLOTILLA_` are used. An empty
+    ///     variable is ignored, except for a list setting, where it means an empty list.
+    ///   - file: the path of a YAML or JSON file; `nil` or an empty string for no file.
+    /// - Throws: `SettingError` if the file can't be read, contains an unknown key, or has a value of the wrong type.
     init(flags: [SettingKey: String], environment: [String: String], file: String?) throws {
         let given = flags.map { key, value in
             (AbsoluteConfigKey([key.rawValue]), ConfigValue(.string(value), isSecret: false))
@@ -43,7 +44,7 @@ struct SettingLayers {
         var values: [AbsoluteConfigKey: ConfigValue] = [:]
         for (name, node) in try mapping(in: file) {
             let name = name.string ?? "?"
-            // A key that nobody reads is a typing error that would go unnoticed.
+            // Reject unknown keys, because a misspelled setting would otherwise go unnoticed.
             guard let key = SettingKey(rawValue: name) else {
                 throw SettingError(key: name, "no setting has this name (in \(file))")
             }
@@ -63,7 +64,8 @@ struct SettingLayers {
         return values
     }
 
-    /// Refuses a list or a mapping that nobody would read.
+    /// Throws if a list or mapping is given for a setting that takes a single value, or if another setting is indented
+    /// below this setting by mistake.
     private static func checkShape(of node: Node, _ key: SettingKey, in file: String) throws {
         if let inner = node.mapping?.keys.lazy.compactMap({ $0.string.flatMap(SettingKey.init) }).first {
             throw SettingError(
@@ -74,7 +76,8 @@ struct SettingLayers {
         }
     }
 
-    /// The text of a setting. Word processors and web pages turn its quotes into others, which YAML takes for letters.
+    /// Returns the text of a scalar value. Throws if the value is enclosed in typographic quotes, as inserted by word
+    /// processors and web pages, because YAML would treat them as part of the value.
     private static func plainText(_ scalar: Node.Scalar, of name: String, in file: String) throws -> String {
         let text = scalar.string
         guard scalar.style == .plain, text.count > 1, let first = text.first, let last = text.last,
@@ -83,7 +86,8 @@ struct SettingLayers {
         throw SettingError(key: name, "\(text) has quotes that YAML does not know; write \" or ' (in \(file))")
     }
 
-    /// The elements of a list. One of NAME=VALUE may also be written with a line NAME: VALUE for each.
+    /// Returns the elements of a YAML list, or `nil` if an element is not a scalar. A mapping is accepted too, and each
+    /// `NAME: VALUE` becomes the element `NAME=VALUE`.
     private static func elements(of node: Node) -> [String]? {
         var elements: [String] = []
         for element in node.sequence ?? [] {
@@ -107,10 +111,12 @@ struct SettingLayers {
             throw SettingError(key: "config", "can't read \(file): \(error.localizedDescription)")
         }
         let node: Node?
-        // Who copies settings from a page gets spaces around their names that YAML takes for letters.
+        // Replace no-break spaces around keys with ordinary spaces. Text copied from a web page may contain them, and
+        // YAML does not treat them as whitespace.
         let plain = text.replacing(/(?m)^[ \u{A0}]*[a-z-]+:[ \u{A0}]+/) { $0.output.replacing("\u{A0}", with: " ") }
         do { node = try Yams.compose(yaml: plain) } catch {
-            // The parser takes several lines, and points at the place with a ^.
+            // The parser's error spans several lines and marks the position with `^`. Join the lines and drop the
+            // marker.
             let lines = "\(error)".split(whereSeparator: \.isNewline).map { TypedText.word($0) }
             let reason = lines.filter { $0 != "^" }.joined(separator: " ")
             throw SettingError(key: "config", "\(file) is neither YAML nor JSON: \(reason)")
@@ -122,20 +128,21 @@ struct SettingLayers {
         return mapping
     }
 
-    /// The text of a setting; `nil` when no layer has it.
+    /// Returns the text of a setting, or `nil` if the setting is not given in any source.
     func text(_ key: SettingKey) -> String? {
         let text = reader.string(forKey: ConfigKey([key.rawValue]))
-        // Earlier releases have kept data in directories whose names end with anything.
+        // Don't trim the paths of data directories, because earlier releases may have created a directory whose name
+        // ends in whitespace.
         return key == .dataDirectory || key == .walDataDirectory ? text : text.map { TypedText.word($0) }
     }
 
-    /// The elements of a setting that is a list.
+    /// Returns the elements of a list setting, or an empty array if the setting is not given.
     func list(_ key: SettingKey) -> [String] {
         if let text = text(key) { return TypedText.list(text) }
         return reader.stringArray(forKey: ConfigKey([key.rawValue])) ?? []
     }
 
-    /// A setting that must be there.
+    /// Returns the text of a required setting. Throws if the setting is missing or empty.
     func required(_ key: SettingKey) throws -> String {
         guard let text = text(key), !text.isEmpty else {
             throw SettingError(key, "must be given (--\(key.rawValue))")
@@ -143,7 +150,7 @@ struct SettingLayers {
         return text
     }
 
-    /// A whole number above zero.
+    /// Parses a setting as a positive integer. Returns `nil` if the setting is not given.
     func size(_ key: SettingKey) throws -> Int? {
         guard let text = text(key) else { return nil }
         guard let number = Int(text), number > 0 else {
@@ -152,7 +159,7 @@ struct SettingLayers {
         return number
     }
 
-    /// A whole number from zero on.
+    /// Parses a setting as an integer from `least` to `most`. Returns `nil` if the setting is not given.
     func count(_ key: SettingKey, atLeast least: Int = 0, atMost most: Int) throws -> Int? {
         guard let text = text(key) else { return nil }
         guard let number = Int(text), (least...most).contains(number) else {
@@ -161,7 +168,8 @@ struct SettingLayers {
         return number
     }
 
-    /// A number of seconds above zero and up to a day, with three digits after the point at most that count.
+    /// Parses a setting as a number of seconds from 0.001 to one day, rounded to milliseconds. Returns `nil` if the
+    /// setting is not given.
     func seconds(_ key: SettingKey) throws -> Duration? {
         guard let text = text(key) else { return nil }
         guard let number = Double(text), number >= 0.001, number <= 86_400 else {
@@ -170,7 +178,7 @@ struct SettingLayers {
         return .milliseconds(Int64((number * 1_000).rounded()))
     }
 
-    /// One of some words.
+    /// Parses a setting that must be one of the words in `choices`. Returns `nil` if the setting is not given.
     func choice<Choice>(_ key: SettingKey, _ choices: [(word: String, choice: Choice)]) throws -> Choice? {
         guard let text = text(key) else { return nil }
         guard let choice = TypedText.choice(text, of: choices) else {
@@ -182,7 +190,7 @@ struct SettingLayers {
 }
 
 extension Node.Scalar {
-    /// Whether it stands for no value.
+    /// Whether the scalar is empty or a YAML null.
     fileprivate var isNothing: Bool {
         string.isEmpty || style == .plain && ["~", "null", "Null", "NULL"].contains(string)
     }
